@@ -12,6 +12,7 @@ use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_command::quote_word;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::fmt;
@@ -44,11 +45,11 @@ impl RequiredAclResource {
     /// The options of `kafka-acls.sh` for it.
     pub fn kafka_acls_options(&self) -> String {
         match self {
-            RequiredAclResource::Topic(name) => format!("--topic {}", shell_quote(name)),
-            RequiredAclResource::Group(name) => format!("--group {}", shell_quote(name)),
+            RequiredAclResource::Topic(name) => format!("--topic {}", quote_word(name)),
+            RequiredAclResource::Group(name) => format!("--group {}", quote_word(name)),
             RequiredAclResource::Cluster => "--cluster".to_owned(),
             RequiredAclResource::TransactionalId(name) => {
-                format!("--transactional-id {}", shell_quote(name))
+                format!("--transactional-id {}", quote_word(name))
             }
         }
     }
@@ -73,15 +74,6 @@ impl RequiredAclResource {
             }
         }
     }
-}
-
-/// A word, quoted for a shell if needed.
-pub fn shell_quote(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.:/=".contains(letter);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 /// Whether an error code means a missing right.

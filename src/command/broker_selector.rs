@@ -6,6 +6,7 @@
 //! Not here: the brokers that a selector means when the command runs (`selector_resolution.rs`).
 
 use super::values::{PartitionArg, RackBrokersArg, join_ids, parse_broker_id, split_rack};
+use crate::quoting::{phrase_word, split_phrase};
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt;
 use std::num::NonZeroUsize;
@@ -101,7 +102,8 @@ impl FromStr for BrokerSelector {
     /// Parses a rack, a role such as `leader of orders-0`, or a list of broker ids. An error shows
     /// how to write it.
     fn from_str(text: &str) -> Result<BrokerSelector, String> {
-        let words: Vec<&str> = text.split_whitespace().collect();
+        let words = split_phrase(text);
+        let words = Vec::from_iter(words.iter().map(String::as_str));
         if let Some((rack, [])) = split_rack(&words) {
             return Ok(BrokerSelector::Rack(rack));
         }
@@ -180,7 +182,9 @@ impl fmt::Display for BrokerSelector {
                 write!(f, "{replicas} of {partition}")
             }
             BrokerSelector::Nodes => f.write_str("nodes"),
-            BrokerSelector::CoordinatorOf(group) => write!(f, "coordinator of {group}"),
+            BrokerSelector::CoordinatorOf(group) => {
+                write!(f, "coordinator of {}", phrase_word(group))
+            }
             BrokerSelector::Rack(rack) => rack.fmt(f),
             BrokerSelector::Controllers => f.write_str("controllers"),
             BrokerSelector::Killed => f.write_str("killed"),

@@ -1,8 +1,9 @@
-//! Collects the verb, arguments and flags of a command, and quotes words.
+//! Collects the verb, arguments and flags of a command.
 //!
 //! Not here: the words of each command, and their order in the line, which depends on the grammar
 //! (`display.rs`).
 
+use crate::quoting::{quote_word, split_phrase};
 use std::fmt;
 
 /// Builds the text of a command from its verb, arguments and flags.
@@ -14,26 +15,14 @@ pub(super) struct CommandLine {
     pub(super) flags: Vec<String>,
 }
 
-/// Quotes a word if our parser or a shell needs it. The operators of predicates stay unquoted for
-/// readability: a shell is given `'alive >= 2'`.
-pub fn quote_word(text: &str) -> String {
-    let sign = matches!(text, "=" | "!=" | "<" | "<=" | ">" | ">=");
-    let bare = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:,=+@%{}".contains(&byte);
-    if sign || (!text.is_empty() && text.bytes().all(bare)) {
-        return text.to_owned();
-    }
-    let quoted = shlex::Quoter::new().allow_nul(true).quote(text).map(std::borrow::Cow::into_owned);
-    quoted.unwrap_or_else(|_| text.to_owned())
-}
-
 impl CommandLine {
     pub(super) fn new(verb: &str) -> CommandLine {
         CommandLine { verb: verb.to_owned(), raw_args: Vec::new(), flags: Vec::new() }
     }
 
-    /// Words of a value that is written without quotes.
+    /// The words of a phrase.
     pub(super) fn with_words(mut self, words: impl fmt::Display) -> CommandLine {
-        self.raw_args.extend(words.to_string().split_whitespace().map(str::to_owned));
+        self.raw_args.extend(split_phrase(&words.to_string()));
         self
     }
 

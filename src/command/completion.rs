@@ -1,13 +1,15 @@
 //! Completes an unfinished line: commands, options, and names in the cluster.
 //!
-//! Invariants: each completion starts with the typed text, ignoring ASCII case; ranking and fuzzy
-//! search belong to the console. For an empty or invalid line the result can be empty, never wrong.
+//! Invariants: each completion is one word, and starts with the typed text, ignoring quotes and
+//! ASCII case; ranking and fuzzy search belong to the console. For an empty or invalid line the
+//! result can be empty, never wrong.
 //!
 //! Not here: the names in the cluster, which the host provides ([`CommandCompletionSource`]).
 
 use super::access::resource_type_name;
 use super::help::COMMAND_TREE;
-use super::predicate::{GroupMetric, SUBJECTS};
+use super::predicate::{COMPARISONS, GroupMetric, SUBJECTS};
+use super::quoting::{UnfinishedLine, quote_word};
 use super::values::{CLIENTS_KEYWORD, MutantArg};
 use kafka_protocol::messages::ApiKey;
 use kafkarium_base::acl::{Operation, ResourceType};
@@ -61,11 +63,9 @@ pub trait CommandCompletionSource {
 
 /// Completes the last word of a line.
 pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompletion {
-    let from = line
-        .rfind(char::is_whitespace)
-        .map_or(0, |at| at + line[at..].chars().next().map_or(1, char::len_utf8));
-    let typed = &line[from..];
-    let before: Vec<&str> = line[..from].split_whitespace().collect();
+    let Some(line) = UnfinishedLine::split(line) else { return LineCompletion::default() };
+    let typed = line.typed.as_str();
+    let before = Vec::from_iter(line.before.iter().map(String::as_str));
 
     let (argument, values) = line_candidates(&before, typed, names);
     let starts = |value: &CompletionCandidate| {
@@ -79,9 +79,13 @@ pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompleti
         kafkarium_protocol::topic_names::is_internal(topic)
     });
 
+    for value in values.iter_mut().filter(|value| !COMPARISONS.contains(&value.text.as_str())) {
+        value.text = quote_word(&value.text);
+    }
+
     // A consumer creates a group that does not exist.
     let allows_other = argument == "--group";
-    LineCompletion { from, argument, values, allows_other }
+    LineCompletion { from: line.typed_from, argument, values, allows_other }
 }
 
 /// Returns the name of the argument that `typed` begins, and all candidates for it after the words
@@ -208,8 +212,6 @@ pub const QUOTA_KEYS: [&str; 5] = [
     "controller_mutation_rate",
     "connection_creation_rate",
 ];
-
-const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
 
 /// The candidates for an argument, after those of its words that are typed already. Not all of them
 /// start with `typed`.
@@ -380,7 +382,7 @@ mod tests {
             vec![plain_candidate("orders-0"), plain_candidate("orders-1")]
         }
         fn group_candidates(&self, prefix: &str) -> Vec<CompletionCandidate> {
-            vec![plain_candidate("orders-app")]
+            vec![plain_candidate("orders-app"), plain_candidate("billing old")]
                 .into_iter()
                 .filter(|group| group.text.starts_with(prefix))
                 .collect()
@@ -481,6 +483,17 @@ mod tests {
         ] {
             assert_eq!(texts(line), Vec::<String>::new(), "{line}");
         }
+    }
+
+    #[test]
+    fn a_name_with_a_blank_is_completed_as_one_word() {
+        for typed in ["bill", "'bill", "'billing ", "\"billing o", r"billing\ o", "'billing old'"] {
+            let line = format!("group delete {typed}");
+            assert_eq!(texts(&line), ["'billing old'"], "{line}");
+            assert_eq!(complete(&line, &FakeCompletionSource).from, "group delete ".len());
+        }
+        assert_eq!(texts("group reset 'billing old' o"), ["orders"]);
+        assert_eq!(texts("wait lag 'billing old' <"), ["<", "<="]);
     }
 
     #[test]

@@ -13,6 +13,7 @@ use super::record_filter::{self, RecordFilter};
 use super::records::RecordsVerb;
 use super::reply::Reply;
 use super::values::{ConsumeStartPosition, RecordRate, format_duration_arg};
+use crate::quote_word;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
 use std::time::Duration;
@@ -145,8 +146,9 @@ impl ConsumeOptions {
             None => Ok(()),
             Some((_, option, "")) => Err(format!("{option} has no effect in a share group")),
             Some((_, option, setting)) => Err(format!(
-                "{option} has no effect in a share group: use `config alter group {group} --set \
-                 {setting}`"
+                "{option} has no effect in a share group: use `config alter group {} --set \
+                 {setting}`",
+                quote_word(group)
             )),
         }
     }
@@ -376,7 +378,8 @@ impl BackgroundConsumerSpec {
         } else {
             "group"
         };
-        format!("{name} reads {topic} in the {kind} {group}; `consume stop {name}` ends it")
+        let word = quote_word(name);
+        format!("{name} reads {topic} in the {kind} {group}; `consume stop {word}` ends it")
     }
 }
 

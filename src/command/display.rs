@@ -13,12 +13,13 @@ use super::subcommands::{
 };
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
-use crate::command_line::{CommandLine, quote_word};
+use crate::command_line::CommandLine;
+use crate::predicate::COMPARISONS;
 use crate::produce::{
     CompressionArg, LoadControlAction, ProduceOrStopCommand, ProduceRecordOptions,
     ProduceRecordsCommandArgs,
 };
-use crate::{Acks, BrokerSelector, NameListArgs, PartitionTarget};
+use crate::{Acks, BrokerSelector, NameListArgs, PartitionTarget, quote_word};
 use clap::ValueEnum;
 use std::fmt;
 use std::time::Duration;
@@ -60,11 +61,19 @@ impl CommandLine {
             && self.raw_args.iter().any(|word| word.starts_with('-'));
         // A topic such as `stop` would be read as a subcommand.
         let dashed = dashed || self.starts_with_subcommand_name();
-        let words = self.raw_args.iter().map(|word| quote_word(word));
+
+        // The sign of a condition stays unquoted for readability. A shell is given `'alive >= 2'`.
+        let mut words = Vec::from_iter(self.raw_args.iter().map(|word| quote_word(word)));
+        if matches!(&*self.verb, "wait" | "expect" | "run")
+            && let Some(at) = self.raw_args.iter().rposition(|word| COMPARISONS.contains(&&**word))
+        {
+            words[at].clone_from(&self.raw_args[at]);
+        }
+
         let parts: Vec<String> = if dashed {
             self.flags.iter().cloned().chain(["--".to_owned()]).chain(words).collect()
         } else {
-            words.chain(self.flags.iter().cloned()).collect()
+            words.into_iter().chain(self.flags.iter().cloned()).collect()
         };
         parts.into_iter().fold(self.verb, |line, part| line + " " + &part)
     }

@@ -49,6 +49,7 @@ pub mod positions;
 pub mod predicate;
 mod produce;
 mod properties;
+mod quoting;
 pub mod racks;
 pub mod record_filter;
 mod records;
@@ -70,7 +71,6 @@ pub mod values;
 pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
 pub use advice::advice_for_error;
 pub use broker_selector::BrokerSelector;
-pub use command_line::quote_word;
 pub use common_flags::add_common_flags;
 pub use completion::{
     CommandCompletionSource, CompletionCandidate, LineCompletion, QUOTA_KEYS, argument_candidates,
@@ -95,6 +95,7 @@ pub use produce::{
     ProduceRecordsCommandArgs, parse_acks,
 };
 pub use properties::{CommandRole, CommandRoute};
+pub use quoting::{UnfinishedLine, quote_word, split_first_word};
 pub use records::{
     Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, RecordTransaction,
     RecordsVerb, decode_byte_escapes,

@@ -1,14 +1,16 @@
 //! Values of several words without quotes, as clap arguments: BROKER, LINK, CONDITION, MESSAGE,
 //! ENTITY and RESOURCE.
 //!
-//! Invariant: the words are joined with single spaces and parsed by the `FromStr` of the type.
+//! Invariant: the words are joined with single spaces and parsed by the `FromStr` of the type. The
+//! name of a group or a client stays one word.
 //!
 //! Not here: the meaning of the values.
 
 use super::access::{AclResource, AclResourceFilter};
 use super::broker_selector::BrokerSelector;
 use super::limits;
-use super::predicate::ClusterPredicate;
+use super::predicate::{ClusterPredicate, GroupMetric};
+use super::quoting::{phrase_word, split_phrase};
 use super::subcommands::{
     ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection,
     RunCommandDuration,
@@ -19,12 +21,36 @@ use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 use std::fmt;
 use std::str::FromStr;
 
+/// Parses the words as one text. It suits a value in which any name comes last.
+fn parse_joined<T: FromStr<Err = String>>(words: &[&str]) -> Result<T, String> {
+    words.join(" ").parse()
+}
+
+/// Parses the words so that the name of a group or a client stays one word.
+fn parse_with_names<T: FromStr<Err = String>>(words: &[&str]) -> Result<T, String> {
+    let is_name = |index: usize| match &words[..index] {
+        [.., "coordinator", "of"] => true,
+        [subject] | ["until", subject] => {
+            matches!(*subject, "group" | "client-metrics" | "state" | "committed" | "requests")
+                || subject.parse::<GroupMetric>().is_ok()
+        }
+        _ => false,
+    };
+    let phrase = words
+        .iter()
+        .enumerate()
+        .map(|(index, word)| if is_name(index) { phrase_word(word) } else { (*word).to_owned() });
+
+    // The word may also be more than the name, as in `lag billing=0`.
+    Vec::from_iter(phrase).join(" ").parse().or_else(|_| parse_joined(words))
+}
+
 /// Implements clap's traits for a type that is parsed from all words of one positional argument.
 macro_rules! impl_multiword_arg {
-    ($type:ty, $id:literal, $name:literal, $help:literal) => {
-        impl_multiword_arg!($type, $id, $name, $help, true);
+    ($type:ty, $parse:ident, $id:literal, $name:literal, $help:literal) => {
+        impl_multiword_arg!($type, $parse, $id, $name, $help, true);
     };
-    ($type:ty, $id:literal, $name:literal, $help:literal, $required:literal) => {
+    ($type:ty, $parse:ident, $id:literal, $name:literal, $help:literal, $required:literal) => {
         impl Args for $type {
             fn augment_args(command: Command) -> Command {
                 command.arg(
@@ -43,9 +69,7 @@ macro_rules! impl_multiword_arg {
                     .flatten()
                     .map(String::as_str)
                     .collect();
-                words
-                    .join(" ")
-                    .parse()
+                $parse(&words)
                     .map_err(|reason: String| Error::raw(ErrorKind::ValueValidation, reason + "\n"))
             }
             fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
@@ -58,6 +82,7 @@ macro_rules! impl_multiword_arg {
 
 impl_multiword_arg!(
     BrokerSelector,
+    parse_with_names,
     "who",
     "BROKER",
     "2, 1 3, leader of orders-0, follower of orders-0, followers of orders-0, replica 1 of \
@@ -66,6 +91,7 @@ impl_multiword_arg!(
 );
 impl_multiword_arg!(
     LinkSelector,
+    parse_joined,
     "link",
     "LINK",
     "1 2 (both ways), 1 to 2 (one way), 1 2,3 (several), 1 clients, leader of orders-0 or rack a \
@@ -73,6 +99,7 @@ impl_multiword_arg!(
 );
 impl_multiword_arg!(
     ClusterPredicate,
+    parse_with_names,
     "predicate",
     "CONDITION",
     "leader orders-0 = 2, isr orders-0 = 1,2,3, lost = 0, controller != none; in a shell with \
@@ -80,12 +107,14 @@ impl_multiword_arg!(
 );
 impl_multiword_arg!(
     ApiMessageSelector,
+    parse_joined,
     "traffic",
     "MESSAGE",
     "response of Produce, request of AlterPartition"
 );
 impl_multiword_arg!(
     ConfigResourceArg,
+    parse_with_names,
     "entity",
     "ENTITY",
     "topic orders, group billing, broker 2, broker leader of orders-0, brokers (the default for \
@@ -93,12 +122,14 @@ impl_multiword_arg!(
 );
 impl_multiword_arg!(
     AclResource,
+    parse_joined,
     "resource",
     "RESOURCE",
     "topic orders, group billing, transactional-id shop or cluster"
 );
 impl_multiword_arg!(
     AclResourceFilter,
+    parse_joined,
     "resource",
     "RESOURCE",
     "topic orders, group billing or cluster; the default is all",
@@ -107,6 +138,7 @@ impl_multiword_arg!(
 
 impl_multiword_arg!(
     RunCommandDuration,
+    parse_with_names,
     "far",
     "UNTIL",
     "5s or until leader orders-0 != 1; the default is until `pause`",
@@ -167,11 +199,12 @@ impl fmt::Display for ApiMessageSelector {
 impl FromStr for ConfigResourceArg {
     type Err = String;
     fn from_str(text: &str) -> Result<ConfigResourceArg, String> {
-        match text.split_whitespace().collect::<Vec<_>>().as_slice() {
+        let words = split_phrase(text);
+        match Vec::from_iter(words.iter().map(String::as_str)).as_slice() {
             ["topic", name] => Ok(ConfigResourceArg::Topic((*name).to_owned())),
             ["group", name] => Ok(ConfigResourceArg::Group((*name).to_owned())),
             ["client-metrics", name] => Ok(ConfigResourceArg::ClientMetrics((*name).to_owned())),
-            ["broker", selector @ ..] => match selector.join(" ").parse()? {
+            ["broker", selector @ ..] => match parse_with_names(selector)? {
                 BrokerSelector::Ids(ids) if ids.len() > 1 => {
                     Err("name one broker, or write brokers for the default of all".to_owned())
                 }
@@ -190,8 +223,10 @@ impl fmt::Display for ConfigResourceArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ConfigResourceArg::Topic(name) => write!(f, "topic {name}"),
-            ConfigResourceArg::Group(name) => write!(f, "group {name}"),
-            ConfigResourceArg::ClientMetrics(name) => write!(f, "client-metrics {name}"),
+            ConfigResourceArg::Group(name) => write!(f, "group {}", phrase_word(name)),
+            ConfigResourceArg::ClientMetrics(name) => {
+                write!(f, "client-metrics {}", phrase_word(name))
+            }
             ConfigResourceArg::Broker(selector) => write!(f, "broker {selector}"),
             ConfigResourceArg::Brokers => f.write_str("brokers"),
         }

@@ -135,6 +135,28 @@ impl ProduceRecordsCommandArgs {
         }
     }
 
+    /// Writes the control characters of key, value and headers with `--escapes`, so that the
+    /// command has one line. The records stay the same.
+    pub fn escape_control_characters(&mut self) {
+        let ProduceRecordOptions { key, value, header, .. } = &mut self.records;
+        let headers = header.iter_mut().flat_map(|header| [&mut header.key, &mut header.value]);
+        let texts = Vec::from_iter(key.iter_mut().chain(value).chain(headers));
+        if !texts.iter().any(|text| text.bytes().any(|byte| byte.is_ascii_control())) {
+            return;
+        }
+
+        let had_escapes = std::mem::replace(&mut self.escapes, true);
+        for text in texts {
+            for letter in std::mem::take(text).chars() {
+                if letter.is_ascii_control() || (letter == '\\' && !had_escapes) {
+                    text.push_str(&format!(r"\x{:02x}", u32::from(letter)));
+                } else {
+                    text.push(letter);
+                }
+            }
+        }
+    }
+
     /// The name of the load that these options start.
     pub fn workload_name(&self) -> &str {
         self.name.as_deref().unwrap_or(&self.topic)

@@ -628,7 +628,9 @@ impl Drop for Cluster {
         if thread::panicking() {
             let test = thread::current().name().unwrap_or("cluster").to_owned();
             match self.keep(&test) {
-                Ok(path) => eprintln!("Look at it: kafkarium open {}", path.display()),
+                Ok(path) => {
+                    eprintln!("Look at it: kafkarium open {}", quote_word(&path.to_string_lossy()))
+                }
                 Err(error) => eprintln!("No recording: {error}"),
             }
         }

@@ -249,7 +249,14 @@ fn format_run_line(time: Duration) -> Option<String> {
 /// # Errors
 /// If there was no fault yet.
 pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Result<String, String> {
-    let all = &entries_with_assignments(history);
+    let mut entries = entries_with_assignments(history);
+    for entry in &mut entries {
+        if let Command::Produce(ProduceOrStopCommand::Records(produce)) = &mut entry.command {
+            produce.escape_control_characters();
+        }
+    }
+
+    let all = &entries;
     let begin = lesson_start_index(all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
     let first =
@@ -268,7 +275,8 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
         insert_external_topic(&mut set_up, create, history.brokers.into());
     }
 
-    let lines: Vec<String> = done.iter().map(|entry| entry.command.to_string()).take(3).collect();
+    let lines: Vec<String> =
+        done.iter().map(|entry| format_title(&entry.command)).take(3).collect();
     let mut text = format_lesson_header(history, name, &lines.join(", "));
     write_setup_commands(&mut text, &set_up, done[0].started_at);
 
@@ -322,6 +330,11 @@ fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str
     )
 }
 
+/// A command on one line, for a heading or the header.
+fn format_title(command: &Command) -> String {
+    command.to_string().replace(char::is_control, " ")
+}
+
 /// A user's text, so that Markdown shows it as it is.
 fn escape_markdown(text: &str) -> String {
     let mut escaped = String::new();
@@ -365,7 +378,7 @@ fn write_history_entry(
             .expect("a string takes it");
     }
 
-    let title = escape_markdown(&capitalize(&entry.command.to_string()));
+    let title = escape_markdown(&capitalize(&format_title(&entry.command)));
     writeln!(
         text,
         "\n## {title}\n\nWatch how the cluster reacts.\n\n```kafkarium\n{}",

@@ -26,7 +26,7 @@ use kafkarium_base::config::Timing;
 use kafkarium_base::prng::Prng;
 use kafkarium_command::limits::SIMULATED_TIME;
 use kafkarium_command::values::SpeedFactor;
-use kafkarium_command::{Command, CommandParseError, parse_line};
+use kafkarium_command::{Command, CommandParseError, parse_line, split_words};
 use kafkarium_view::incident_model::IncidentEvidence;
 use kafkarium_view::lesson_model::LessonScreenshot;
 use kafkarium_view::lesson_model::{
@@ -484,7 +484,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
 
         while at < end {
             let rest = &self.source[at..end];
-            let length = rest.find('\n').map_or(rest.len(), |newline| newline + 1);
+            let length = command_length(rest);
             let text = rest[..length].trim();
 
             if text == OUTPUT_SEPARATOR {
@@ -524,6 +524,22 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         }
         Ok(block)
     }
+}
+
+/// The bytes of the first command of a block, with its line break. As in a shell, a quoted value
+/// continues on the next line.
+fn command_length(block: &str) -> usize {
+    /// Bounds the search for the end of a quote that a typo has left open.
+    const LINES_MAX: usize = 200;
+
+    let first = block.split_inclusive('\n').next().unwrap_or_default();
+    // Captions and marks are free text, in which an apostrophe is no quote.
+    if split_words(first).is_ok() || parse_action(first.trim()).is_ok() {
+        return first.len();
+    }
+
+    let mut ends = block.match_indices('\n').map(|(at, _)| at + 1).take(LINES_MAX);
+    ends.find(|end| split_words(&block[..*end]).is_ok()).unwrap_or(first.len())
 }
 
 /// A lesson chooses only the name of a file, and the command line its folder.

@@ -2,14 +2,15 @@
 
 use crate::account::SaslCredentialSource;
 use crate::config::ConnectionConfig;
-use kafkarium_admin::permissions::{RequiredAcl, shell_quote};
+use kafkarium_admin::permissions::RequiredAcl;
+use kafkarium_command::quote_word;
 use kafkarium_protocol::error::ErrorCode;
 
 impl ConnectionConfig {
     /// The command of Kafka's own tool that grants a right to this connection's user.
     pub fn acl_grant_command(&self, right: &RequiredAcl) -> String {
         let RequiredAcl { operation, resource } = right;
-        let principal = shell_quote(&format!("User:{}", self.user_name().unwrap_or("NAME")));
+        let principal = quote_word(&format!("User:{}", self.user_name().unwrap_or("NAME")));
         let server = self.kafka_tool_options();
         let options = resource.kafka_acls_options();
         format!(

@@ -12,6 +12,7 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::update::kill_preview;
 use crate::widgets::command_effect::severity_color_and_glyph;
 use crate::widgets::failover_row;
+use kafkarium_command::split_words;
 use kafkarium_view::{CommandEffectSeverity, FailoverSteps};
 use ratatui::layout::{Margin, Rect};
 use tui_input::Input;
@@ -140,7 +141,8 @@ fn draw_preview(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, row: Rect) {
 /// A command as the end of `press K to …`. Those on the console's own clients do not begin with
 /// their verb.
 fn format_action(line: &str) -> String {
-    match Vec::from_iter(line.split(' '))[..] {
+    let words = split_words(line).unwrap_or_default();
+    match Vec::from_iter(words.iter().map(String::as_str))[..] {
         ["consume", verb @ ("kill" | "pause"), name] => format!("{verb} {name}"),
         ["produce", name, "--kill"] => format!("kill {name}"),
         _ => line.to_owned(),

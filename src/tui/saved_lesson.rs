@@ -6,6 +6,7 @@
 //! Not here: the content of the lesson (`kafkarium_lessons`), playing it ([`LessonReplayFn`]), and
 //! the file.
 
+use kafkarium_command::quote_word;
 use kafkarium_view::ConsoleBackend;
 use std::time::Duration;
 
@@ -29,13 +30,14 @@ pub fn lesson_text_and_message(
 ) -> Result<(String, String), String> {
     let history = backend.command_history()?;
     let draft = kafkarium_lessons::lesson_from_history(&history, name)?;
+    let file = quote_word(shown);
     Ok(match history.seed {
-        None => (draft, format!("Wrote {shown}; kafkarium play {shown} --live plays it.")),
+        None => (draft, format!("Wrote {shown}; kafkarium play {file} --live plays it.")),
         Some(_) if kafkarium_lessons::lesson_duration(&history) > REPLAY_MAX => {
-            (draft, format!("Wrote {shown}; kafkarium play {shown} --update adds the output."))
+            (draft, format!("Wrote {shown}; kafkarium play {file} --update adds the output."))
         }
         Some(_) => match replay(shown, &draft) {
-            Ok(text) => (text, format!("Wrote {shown}; kafkarium play {shown} --check passes.")),
+            Ok(text) => (text, format!("Wrote {shown}; kafkarium play {file} --check passes.")),
             // It is saved anyway, and the user can correct it.
             Err(reason) => {
                 let reason = reason.lines().collect::<Vec<_>>().join(" ");

@@ -5,6 +5,7 @@
 //!
 //! Not here: the recorded states.
 
+use kafkarium_command::quote_word;
 use std::fs::File;
 use std::io::{ErrorKind, Write};
 use std::path::Path;
@@ -47,5 +48,5 @@ pub fn write_recording_file(path: &Path, recording: &[u8]) -> Result<String, Str
         let _ = std::fs::remove_file(path);
         return Err(failed(error));
     }
-    Ok(format!("Wrote {shown}; kafkarium open {shown} shows it."))
+    Ok(format!("Wrote {shown}; kafkarium open {} shows it.", quote_word(&path.to_string_lossy())))
 }

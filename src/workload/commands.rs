@@ -9,7 +9,7 @@ use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord,
-    LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
+    LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply, quote_word,
 };
 use kafkarium_view::ledger::Ledger;
 use serde_json::{Value, json};
@@ -161,7 +161,8 @@ fn produce_records(
         ));
     }
 
-    let mut text = format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
+    let word = quote_word(name);
+    let mut text = format!("{name} writes {rate} to {topic}; `produce stop {word}` ends it");
     if is_new_topic {
         text += &format!(
             ". There is no topic {topic} yet: the first record creates it, if \

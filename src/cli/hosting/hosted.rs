@@ -8,8 +8,8 @@ use super::init_file::{InitFile, InitTarget};
 use super::ports;
 use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
-use kafkarium_admin::permissions::shell_quote;
 use kafkarium_cluster::control_socket::ControlSocketServer;
+use kafkarium_command::quote_word;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_http::HttpServer;
@@ -208,7 +208,7 @@ fn export_line(
     } else {
         ("KAFKARIUM_SOCKET", socket)
     };
-    Some(format!("export {variable}={}", shell_quote(&path.to_string_lossy())))
+    Some(format!("export {variable}={}", quote_word(&path.to_string_lossy())))
 }
 
 /// Listens for the commands of other processes.

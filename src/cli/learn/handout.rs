@@ -10,6 +10,7 @@ use super::{incident, lesson_source};
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, CliResult};
 use clap::Args;
+use kafkarium_command::quote_word;
 use kafkarium_lessons::course::{COURSES, Course};
 use kafkarium_player::build_forward_only_sim;
 use kafkarium_tui::driver::ConsoleModelDriver;
@@ -237,7 +238,7 @@ impl HandoutPage {
     fn add_incident(&mut self, lesson: &Lesson, incident: &Incident) {
         self.body.push(format!(
             "<pre><b>$ kafkarium play {} --seed {}</b></pre>",
-            escape_xml(&lesson.name),
+            escape_xml(&quote_word(&lesson.name)),
             lesson.seed
         ));
         self.body.extend(lesson.scenes[0].paragraphs().map(paragraph_html));

@@ -9,7 +9,7 @@ use crate::cli::exit::{CliError, CliResult};
 use crate::cli::hosting::host::{DurabilityArg, LiveClusterArgs};
 use clap::Args;
 use kafkarium_cluster::published_incident::CLUSTER_ID_PREFIX;
-use kafkarium_command::{Command, Reply, RunCommandDuration, parse_line};
+use kafkarium_command::{Command, Reply, RunCommandDuration, parse_line, quote_word};
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::LiveCluster;
 use kafkarium_player::{
@@ -209,6 +209,7 @@ pub(crate) fn announce(incident: &Lesson, cluster: &LiveCluster) {
         .map(|text| format_lesson_part(&ShownLessonPart::Text(text.clone())));
     let name =
         if kafkarium_lessons::is_builtin(incident) { &incident.name } else { &incident.file };
+    let name = quote_word(name);
     let seed = incident.seed;
     output::print_notice(&format!(
         "\n{}\n\n{}\nThe class attaches with `kafkarium attach -b {}`.\n`kafkarium handout {name} \

@@ -9,6 +9,7 @@ use crate::cli::common::signals::InterruptNotice;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use clap::Args;
 use kafkarium_base::mutant::Mutant;
+use kafkarium_command::quote_word;
 use kafkarium_sim::run::mutants::SEEDS_MAX;
 use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::{self, SimOptions, SimRunReport, shrink};
@@ -154,7 +155,7 @@ impl SimArgs {
             return self.shrink_and_save_plan(file, None);
         };
         output::print_text(&format!("{text}{failure}"))?;
-        let path = path.display();
+        let path = quote_word(&path.to_string_lossy());
         let flags = self.world.to_flags();
         output::print_text(&format!(
             "look at it: kafkarium replay --plan {path}{flags} --at violation"

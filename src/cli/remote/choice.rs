@@ -117,7 +117,9 @@ fn no_single_cluster_error(running: &[OwnCluster]) -> CliError {
             "no kafkarium runs: start one with `kafkarium` or `kafkarium serve`, or use --socket",
         );
     }
-    let options = running.iter().map(|own| format!("\n  --socket {}", own.socket.display()));
+    let options = running
+        .iter()
+        .map(|own| format!("\n  --socket {}", quote_word(&own.socket.to_string_lossy())));
     CliError::usage(format!("several kafkariums run, choose one:{}", options.collect::<String>()))
 }
 

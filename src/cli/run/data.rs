@@ -10,6 +10,7 @@ use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::hosting::host::identify_project;
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
+use kafkarium_command::quote_word;
 use kafkarium_config::data_dir::{self, DataDir, DataDirError};
 use kafkarium_config::options::DataDirLocation;
 use kafkarium_config::owners::FolderOwners;
@@ -125,7 +126,8 @@ impl DataDirCommandArgs {
         let folder = folder.display();
         Err(CliError::usage(format!(
             "{folder} has the data of {others}, so nothing is deleted: `kafkarium data reset \
-             --data {folder}` without --compose deletes all of it"
+             --data {}` without --compose deletes all of it",
+            quote_word(&folder.to_string())
         )))
     }
 

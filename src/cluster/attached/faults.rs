@@ -17,7 +17,7 @@ use super::observer_state::AttachedObserverState;
 use super::permission::ChangePermission;
 use kafkarium_base::time::Instant;
 use kafkarium_command::{
-    BrokerSelector, Command, ConsumeCommand, LinkFaultCommand, Reply, parse_line,
+    BrokerSelector, Command, ConsumeCommand, LinkFaultCommand, Reply, parse_line, parse_words,
 };
 use kafkarium_faults::{
     CLIENTS, Fault, FaultCategory, FaultEdit, FaultId, FaultTarget, Link, LinkFault, fault_edits,
@@ -372,7 +372,8 @@ impl AttachedCluster {
     fn undo(&self, fault: &[String]) -> Reply {
         let opposite = match fault {
             [] => self.inner.lock_state().faults.undo.last().cloned(),
-            words => parse_line(&words.join(" ")).ok().and_then(|fault| fault.undo_command()),
+            [line] => parse_line(line).ok().and_then(|fault| fault.undo_command()),
+            words => parse_words(words).ok().and_then(|fault| fault.undo_command()),
         };
         match opposite {
             Some(opposite) => self.execute_command(opposite),

@@ -5,14 +5,13 @@
 
 use super::handle::AttachedCluster;
 use super::observer_state::AttachedObserverState;
-use kafkarium_admin::permissions::shell_quote;
 use kafkarium_command::positions::NumericTime;
 use kafkarium_command::time::TimeArg;
 use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg, ResetPosition};
 use kafkarium_command::{
     AclCommand, BrokerSelector, Command, ConfigResourceArg, ElectCommand, GroupCommand,
     PartitionArg, PartitionTarget, QuotaCommand, ScramUserCommand, TopicCommand,
-    TransactionCommand, UserLoginFaultCommand,
+    TransactionCommand, UserLoginFaultCommand, quote_word,
 };
 use kafkarium_observer::observation::Observer;
 use kafkarium_view::{AttachedClusterDataKind, DeleteCommandPreview};
@@ -67,10 +66,14 @@ pub(super) fn preview_config_change(
 ) -> Option<DeleteCommandPreview> {
     let (entity, set, delete) = command.config_changes()?;
     let (name, kind, entity_name) = match &entity {
-        ConfigResourceArg::Topic(name) => (name.clone(), "topics", format!("--entity-name {name}")),
-        ConfigResourceArg::Group(name) => (name.clone(), "groups", format!("--entity-name {name}")),
+        ConfigResourceArg::Topic(name) => {
+            (name.clone(), "topics", format!("--entity-name {}", quote_word(name)))
+        }
+        ConfigResourceArg::Group(name) => {
+            (name.clone(), "groups", format!("--entity-name {}", quote_word(name)))
+        }
         ConfigResourceArg::ClientMetrics(name) => {
-            (name.clone(), "client-metrics", format!("--entity-name {name}"))
+            (name.clone(), "client-metrics", format!("--entity-name {}", quote_word(name)))
         }
         ConfigResourceArg::Broker(selector) => {
             let id = observer
@@ -85,13 +88,13 @@ pub(super) fn preview_config_change(
 
     let values = set.iter().map(format_setting).collect::<Vec<_>>().join(",");
     let deleted = delete.join(",");
-    // A shell would take brackets for a pattern of file names.
-    let added = if values.contains('[') { shell_quote(&values) } else { values.clone() };
-    let options = [("--add-config", &added), ("--delete-config", &deleted)]
+    let options = [("--add-config", &values), ("--delete-config", &deleted)]
         .into_iter()
         .filter(|(_, list)| !list.is_empty());
-    let options =
-        options.map(|(option, list)| format!("{option} {list}")).collect::<Vec<_>>().join(" ");
+    let options = options
+        .map(|(option, list)| format!("{option} {}", quote_word(list)))
+        .collect::<Vec<_>>()
+        .join(" ");
 
     let users = if let ConfigResourceArg::Topic(name) = &entity {
         observer.describe_topic_usage(name)
@@ -144,7 +147,7 @@ fn preview_transaction_abort(
                 same_as: format!(
                     "kafka-transactions.sh --bootstrap-server {server} abort --topic {} \
                      --partition {} --start-offset {}",
-                    partition.topic,
+                    quote_word(&partition.topic),
                     partition.partition,
                     start_offset.unwrap_or(0)
                 ),
@@ -173,7 +176,10 @@ fn preview_destructive_command(
             users: names.iter().flat_map(|name| observer.describe_topic_usage(name)).collect(),
             request: format!("DeleteTopics {}", names.join(", ")),
             to: controller(),
-            same_as: tool("kafka-topics", format!("--delete --topic {}", names.join(","))),
+            same_as: tool(
+                "kafka-topics",
+                format!("--delete --topic {}", quote_word(&names.join(","))),
+            ),
         },
         Command::Topic(TopicCommand::DeleteRecords {
             target: PartitionTarget { partition, .. },
@@ -224,7 +230,9 @@ fn preview_destructive_command(
             to: format_coordinator(&names.join(" and of ")),
             same_as: tool(
                 "kafka-consumer-groups",
-                format!("--delete --group {}", names.join(" --group ")),
+                names.iter().fold("--delete".to_owned(), |line, name| {
+                    format!("{line} --group {}", quote_word(name))
+                }),
             ),
         },
         Command::Group(GroupCommand::DeleteOffsets { name, topic }) => DeleteCommandPreview {
@@ -235,18 +243,24 @@ fn preview_destructive_command(
             to: format_coordinator(name),
             same_as: tool(
                 "kafka-consumer-groups",
-                format!("--delete-offsets --group {name} --topic {topic}"),
+                format!(
+                    "--delete-offsets --group {} --topic {}",
+                    quote_word(name),
+                    quote_word(topic)
+                ),
             ),
         },
         Command::Group(reset @ GroupCommand::Reset { name, topic, to, execute: true, .. }) => {
             let is_topic = |topic: &str| observer.metadata_image().topic_ids.contains_key(topic);
             let (partitions, scope) = match (reset.partition_to_reset(is_topic), topic) {
-                (Some(one), _) => {
-                    (one.to_string(), format!("--topic {}:{}", one.topic, one.partition))
-                }
-                (None, Some(topic)) => {
-                    (format!("every partition of {topic}"), format!("--topic {topic}"))
-                }
+                (Some(one), _) => (
+                    one.to_string(),
+                    format!("--topic {}:{}", quote_word(&one.topic), one.partition),
+                ),
+                (None, Some(topic)) => (
+                    format!("every partition of {topic}"),
+                    format!("--topic {}", quote_word(topic)),
+                ),
                 (None, None) => {
                     ("every partition of its topics".to_owned(), "--all-topics".to_owned())
                 }
@@ -261,7 +275,8 @@ fn preview_destructive_command(
                 same_as: tool(
                     "kafka-consumer-groups",
                     format!(
-                        "--reset-offsets --group {name} {scope} {} --execute",
+                        "--reset-offsets --group {} {scope} {} --execute",
+                        quote_word(name),
                         format_reset_flag(to)
                     ),
                 ),
@@ -306,8 +321,9 @@ fn preview_access_change(
                 same_as: tool(
                     "kafka-configs",
                     format!(
-                        "--alter --entity-type users --entity-name {name} --delete-config \
-                         SCRAM-SHA-512"
+                        "--alter --entity-type users --entity-name {} --delete-config \
+                         SCRAM-SHA-512",
+                        quote_word(name)
                     ),
                 ),
             }
@@ -323,7 +339,7 @@ fn preview_access_change(
                 format!(
                     "--alter {} --delete-config {}",
                     whose.format_kafka_configs_flags(),
-                    keys.join(",")
+                    quote_word(&keys.join(","))
                 ),
             ),
         },
@@ -334,7 +350,7 @@ fn preview_access_change(
 /// The options of `kafka-leader-election.sh` for these partitions.
 fn format_election_flags(partitions: &[PartitionArg]) -> String {
     if let [PartitionArg { topic, partition }] = partitions {
-        return format!("--topic {topic} --partition {partition}");
+        return format!("--topic {} --partition {partition}", quote_word(topic));
     }
 
     let one = |PartitionArg { topic, partition }: &PartitionArg| {
@@ -507,6 +523,15 @@ mod tests {
             tool("quota remove a --user '*' --client x")
                 .contains("--entity-type users --entity-default --entity-type clients")
         );
+        for (verb, rest) in [
+            ("group delete other", ""),
+            ("group delete-offsets", "orders"),
+            ("group reset", "orders --to earliest --execute"),
+            ("user remove", ""),
+        ] {
+            let same_as = tool(&format!("{verb} 'app$(id) old' {rest}"));
+            assert!(same_as.contains(" 'app$(id) old'"), "{same_as}");
+        }
         let list = tool("topic alter orders --config cleanup.policy=compact,delete");
         assert!(list.ends_with("--add-config 'cleanup.policy=[compact,delete]'"), "{list}");
         let many =

@@ -12,6 +12,7 @@ use crate::data_dir::{DataDirError, ROSTER_FILE};
 use crate::options::{ClusterOptions, DataDirLocation};
 use crate::project_folder::is_folder_of;
 use crate::retention::StoredRetention;
+use kafkarium_command::quote_word;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_storage::durable_file;
 use serde::{Deserialize, Serialize};
@@ -183,8 +184,11 @@ fn sharing_warning(
         withheld.iter().map(|setting| format!(" {setting} does not apply to them.")).collect();
 
     if !retention.is_complete {
-        let data_option =
-            if is_default_folder { String::new() } else { format!(" --data {folder}") };
+        let data_option = if is_default_folder {
+            String::new()
+        } else {
+            format!(" --data {}", quote_word(&folder.to_string()))
+        };
         return format!(
             "all compose projects share {folder}, which an earlier version wrote. To separate \
              them, use --data DIR, or delete its data with `kafkarium data reset{data_option}`. \

@@ -88,6 +88,26 @@ mod tests {
         }
     }
 
+    #[test]
+    #[ignore = "slow"]
+    fn values_and_names_with_several_lines_are_saved_as_they_were() {
+        let history = history_of(&[
+            SET_UP[0],
+            "kill 3",
+            "produce orders --partition 0 --value 'a\r\n```\n\\x41 %n'",
+            "config alter group 'two\nlines' --set consumer.session.timeout.ms=50000",
+        ]);
+        let draft = kafkarium_lessons::lesson_from_history(&history, "saved").expect("a fault");
+        let text = fill_in_outputs("saved.md", &draft).expect("it can be played");
+
+        assert!(text.contains("group 'two\nlines'"), "{text}");
+        let produce = parse_line(commands(&text)[2]);
+        let escaped =
+            r"produce orders --partition 0 --escapes --value 'a\x0d\x0a```\x0a\x5cx41 %n'";
+        assert_eq!(produce, parse_line(escaped));
+        check_lesson(&text);
+    }
+
     const SET_UP: [&str; 2] =
         ["topic create orders --assignment 1:2:3,2:3:1,3:1:2", "produce orders --rate 50/s"];
 

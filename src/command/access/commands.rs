@@ -1,7 +1,8 @@
 //! The commands for ACLs, users and quotas, and their arguments. The comments are the help texts.
 
 use super::{AclOperations, AclResource, AclResourceFilter, parse_principal, resource_type_name};
-use crate::command_line::{CommandLine, quote_word};
+use crate::command_line::CommandLine;
+use crate::quote_word;
 use crate::values::KeyValueArg;
 use clap::{Args, Subcommand};
 use kafkarium_base::acl::{Operation, ResourceType, WILDCARD};

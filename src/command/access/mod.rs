@@ -11,7 +11,7 @@ pub use commands::{AclChangeArgs, AclCommand, QuotaCommand, QuotaTarget, ScramUs
 pub(super) use help::COMMAND_HELP;
 pub use json::{AclJson, QuotaJson, ScramCredentialJson};
 
-use super::command_line::quote_word as quoted;
+use crate::quote_word;
 use kafkarium_base::acl::{
     Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
 };
@@ -172,15 +172,16 @@ impl AclChangeArgs {
     /// The equivalent options of `kafka-acls.sh`.
     pub fn format_kafka_acls_flags(&self, verb: &str) -> String {
         let permission = if self.deny { "deny" } else { "allow" };
-        let mut options = format!("--{verb} --{permission}-principal {}", quoted(&self.principal));
+        let mut options =
+            format!("--{verb} --{permission}-principal {}", quote_word(&self.principal));
         if self.host != WILDCARD {
-            options.push_str(&format!(" --{permission}-host {}", quoted(&self.host)));
+            options.push_str(&format!(" --{permission}-host {}", quote_word(&self.host)));
         }
         self.operations
             .0
             .iter()
             .for_each(|operation| options.push_str(&format!(" --operation {operation}")));
-        let name = quoted(&self.resource.name);
+        let name = quote_word(&self.resource.name);
         options.push_str(&match self.resource.kind {
             ResourceType::Cluster => " --cluster".to_owned(),
             ResourceType::User => format!(" --user-principal {name}"),

@@ -9,6 +9,8 @@
 mod sentence;
 mod syntax;
 
+pub(crate) use syntax::COMPARISONS;
+
 use super::values::{PartitionArg, join_ids};
 use crate::broker_selector::ReplicaSelector;
 use crate::{Acks, BrokerSelector};

@@ -7,16 +7,21 @@ use super::{
 };
 use crate::BrokerSelector;
 use crate::client_faults::parse_client_api;
+use crate::quoting::{phrase_word, split_phrase, unquoted_chars};
 use crate::values::{parse_broker_id, parse_broker_ids};
 use std::fmt;
 use std::str::FromStr;
+
+/// The signs with which conditions are written.
+pub(crate) const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
 
 impl FromStr for ClusterPredicate {
     type Err = String;
     /// Parses a subject, a comparison and a value, such as `leader orders-0 = 2`.
     fn from_str(text: &str) -> Result<ClusterPredicate, String> {
         let (subject, comparison, value) = split_comparison(text)?;
-        let words: Vec<&str> = subject.split_whitespace().collect();
+        let words = split_phrase(&subject);
+        let words = Vec::from_iter(words.iter().map(String::as_str));
         if let Some((plain, selector)) = split_selector(&words, comparison, value) {
             return Ok(ClusterPredicate::WithSelector {
                 inner: Box::new(plain.parse()?),
@@ -102,6 +107,7 @@ fn split_selector(
             (format!("{} {comparison} none", subject.join(" ")), value.to_owned())
         }
         [metric, partition, "on", brokers @ ..] if metric.parse::<PartitionMetric>().is_ok() => {
+            let brokers = Vec::from_iter(brokers.iter().map(|word| phrase_word(word)));
             (format!("{metric} {partition} {comparison} {value}"), brokers.join(" "))
         }
         _ => return None,
@@ -155,11 +161,16 @@ fn parse_metric(
 }
 
 fn split_comparison(text: &str) -> Result<(String, ComparisonOp, &str), String> {
-    // The sign that comes first, and of those at one place the longest (the order of SIGNS).
-    let found = ComparisonOp::SIGNS
-        .iter()
-        .filter_map(|(sign, comparison)| text.find(sign).map(|at| (at, *sign, *comparison)))
-        .min_by_key(|(at, sign, _)| (*at, std::cmp::Reverse(sign.len())));
+    let longest_sign_at = |(at, _): (usize, char)| {
+        let signs = ComparisonOp::SIGNS.iter().filter(|(sign, _)| text[at..].starts_with(sign));
+        let (sign, comparison) = signs.max_by_key(|(sign, _)| sign.len())?;
+        Some((at, *sign, *comparison))
+    };
+
+    // The first sign outside quotes counts. The quote in a name such as `o'brien` hides no sign.
+    let found = unquoted_chars(text)
+        .find_map(longest_sign_at)
+        .or_else(|| text.char_indices().find_map(longest_sign_at));
     let Some((at, sign, comparison)) = found else {
         return Err(format!(
             "`{text}` is not a condition: write leader orders-0 = 2, isr orders-0 = 1,2 or lost = 0"
@@ -217,12 +228,15 @@ impl fmt::Display for ClusterPredicate {
             }
 
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
+                let group = phrase_word(group);
                 write!(f, "{} {group} {comparison} {value}", metric.name())
             }
             ClusterPredicate::GroupState { group, negated, phase } => {
+                let group = phrase_word(group);
                 write!(f, "state {group} {} {}", sign(negated), phase.name())
             }
             ClusterPredicate::Committed { group, partition, comparison, value } => {
+                let group = phrase_word(group);
                 write!(f, "committed {group} {partition} {comparison} {value}")
             }
 
@@ -243,6 +257,7 @@ impl fmt::Display for ClusterPredicate {
                 comparison,
                 value,
             }) => {
+                let client = phrase_word(client);
                 write!(f, "requests {client} {} {comparison} {value}", api.name())
             }
             ClusterPredicate::ClusterMetric { count, comparison, value } => {

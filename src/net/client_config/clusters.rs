@@ -10,6 +10,7 @@
 
 use super::{ClientProperties, keys};
 use etcetera::BaseStrategy;
+use kafkarium_command::quote_word;
 use kafkarium_text::{FileSizeLimit, read_utf8_file, replace_file};
 use std::fs;
 use std::io;
@@ -99,8 +100,9 @@ impl ClustersFile {
             let known: Vec<&str> = self.document.iter().map(|(name, _)| name).collect();
             let known = match known.as_slice() {
                 [] => format!(
-                    "{} has none: `kafkarium clusters add {name}` adds one",
-                    self.path.display()
+                    "{} has none: `kafkarium clusters add {}` adds one",
+                    self.path.display(),
+                    quote_word(name)
                 ),
                 known => format!("the names are {}", known.join(", ")),
             };
@@ -132,7 +134,7 @@ impl ClustersFile {
 
         let has_secret = pairs.iter().any(|(key, text)| is_secret_key(key) && !text.is_empty());
         if has_secret && self.is_readable_by_others() {
-            let path = self.path.display();
+            let path = quote_word(&self.path.to_string_lossy());
             settings.exposure_warning = Some(format!(
                 "{location}: others can read the password in it: run `chmod 600 {path}`"
             ));

@@ -548,8 +548,10 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     let (title, kafka_command, verb) = match command {
         Command::Topic(TopicCommand::Delete { names, .. }) if names.len() == 1 => {
             let name = &names[0];
-            let same =
-                format!("kafka-topics.sh --bootstrap-server {server} --delete --topic {name}");
+            let same = format!(
+                "kafka-topics.sh --bootstrap-server {server} --delete --topic {}",
+                quote_word(name)
+            );
             (format!("Delete topic {name}?"), same, "delete")
         }
         Command::Group(GroupCommand::Delete { names, .. }) if names.len() == 1 => {

@@ -11,12 +11,9 @@ use crate::cli::common::output;
 use crate::cli::exit::{CliError, CliResult};
 use clap::Args;
 use clap_complete::Shell;
-use kafkarium_command::{CompletionCandidate, split_words};
+use kafkarium_command::{CompletionCandidate, UnfinishedLine};
 use kafkarium_text::escape;
 use std::io::Write;
-
-/// Stands for the cursor while a line is split, so that an empty last word is kept.
-const CURSOR: char = '\u{1}';
 
 /// Arguments of `completions`.
 #[derive(Debug, Args)]
@@ -61,49 +58,34 @@ impl CompletionsArgs {
                 .text
                 .contains(|character: char| character.is_control() || escape::is_control(character))
         });
-        let rows = found.iter().filter_map(|candidate| line.format(candidate, self.shell));
+        let rows =
+            found.iter().filter_map(|candidate| format_candidate(&line, candidate, self.shell));
         output::print_text(&Vec::from_iter(rows).join("\n"))
     }
 }
 
-/// A command line up to the cursor.
-struct UnfinishedLine {
-    /// The whole words, from the program's name on.
-    before: Vec<String>,
-    /// The start of the last word, without its quotes.
-    typed: String,
-    is_in_quotes: bool,
-}
-
-impl UnfinishedLine {
-    /// `None` if the cursor is in a comment.
-    fn split(line: &str) -> Option<UnfinishedLine> {
-        let with_quote =
-            |quote| Some((split_words(&format!("{line}{CURSOR}{quote}")).ok()?, quote));
-        let (mut before, quote) = ["", "'", "\""].into_iter().find_map(with_quote)?;
-        let typed = before.pop()?.strip_suffix(CURSOR)?.to_owned();
-        Some(UnfinishedLine { before, typed, is_in_quotes: !quote.is_empty() })
-    }
-
-    /// The row from which a shell reads a candidate. zsh and fish quote it themselves.
-    fn format(&self, candidate: &CompletionCandidate, shell: Shell) -> Option<String> {
-        let text = &candidate.text;
-        let note = candidate.note.lines().next().unwrap_or_default();
-        match shell {
-            Shell::Bash if self.is_in_quotes => {
-                (!text.contains(['\'', '"', '$', '`', '\\', '!'])).then(|| text.clone())
-            }
-            Shell::Bash => {
-                // bash replaces only what follows the last of these characters.
-                let start = self.typed.rfind([':', '=']).map_or(0, |at| at + 1);
-                Some(escape_for_bash(text.get(start..)?))
-            }
-            Shell::Zsh => {
-                let text = text.replace('\\', r"\\").replace(':', r"\:");
-                Some(if note.is_empty() { text } else { format!("{text}:{note}") })
-            }
-            _ => Some(format!("{text}\t{note}")),
+/// The row from which a shell reads a candidate. zsh and fish quote it themselves.
+fn format_candidate(
+    line: &UnfinishedLine,
+    candidate: &CompletionCandidate,
+    shell: Shell,
+) -> Option<String> {
+    let text = &candidate.text;
+    let note = candidate.note.lines().next().unwrap_or_default();
+    match shell {
+        Shell::Bash if line.is_in_quotes => {
+            (!text.contains(['\'', '"', '$', '`', '\\', '!'])).then(|| text.clone())
         }
+        Shell::Bash => {
+            // bash replaces only what follows the last of these characters.
+            let start = line.typed.rfind([':', '=']).map_or(0, |at| at + 1);
+            Some(escape_for_bash(text.get(start..)?))
+        }
+        Shell::Zsh => {
+            let text = text.replace('\\', r"\\").replace(':', r"\:");
+            Some(if note.is_empty() { text } else { format!("{text}:{note}") })
+        }
+        _ => Some(format!("{text}\t{note}")),
     }
 }
 

@@ -6,6 +6,7 @@
 //! Not here: the ring buffer (`event_ring`).
 
 use super::super::partition::{BrokerAvailability, EventIdAndTime, liveness_of};
+use kafkarium_command::quote_word;
 
 use super::super::Observer;
 use super::super::disk_loss::ObservedDiskRecordLoss;
@@ -707,7 +708,8 @@ fn describe_client_event(reporter: BrokerId, kind: &EventKind) -> Option<EventDe
             let advice = if *is_denied {
                 "an ACL denies it".to_owned()
             } else {
-                format!("acl add {user} {right} {on} allows it")
+                let quoted = AclResource { kind: *resource, name: quote_word(name) };
+                format!("acl add {} {right} {quoted} allows it", quote_word(user))
             };
             EventDescription::new(
                 TimelineKind::Access,

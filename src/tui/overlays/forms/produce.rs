@@ -13,8 +13,8 @@ use crate::typed_values::{parse_rate, without_separators};
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::{
-    Acks, Command, DisplayRecord, ProduceFormInput, ProduceOrStopCommand,
-    ProduceRecordsCommandArgs, RawRecordFields,
+    Acks, Command, CommandParseError, DisplayRecord, ProduceFormInput, ProduceOrStopCommand,
+    ProduceRecordsCommandArgs, RawRecordFields, split_words,
 };
 use kafkarium_view::{ClusterView, FieldEncoding, TopicEncodings, TopicEncodingsRequest};
 
@@ -274,6 +274,9 @@ impl FormContent for ProduceForm {
                 Validation::Warning("may be lost when a broker dies".into())
             }
             "headers" => match self.resend.clone().unwrap_or_default().parse_headers(value) {
+                Err(word) if word.contains(['\'', '"']) && split_words(value).is_err() => {
+                    Validation::Invalid(CommandParseError::UnclosedQuote.to_string())
+                }
                 Err(word) => Validation::Invalid(format!("{word}: write NAME=VALUE")),
                 Ok(_) => Validation::Valid,
             },

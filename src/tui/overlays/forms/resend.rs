@@ -4,7 +4,7 @@
 //! text cannot show them.
 
 use crate::pen::{escape_unprintable, to_single_line};
-use kafkarium_command::{DisplayRecord, RawRecordFields};
+use kafkarium_command::{DisplayRecord, RawRecordFields, split_first_word};
 
 /// A header with its name and its value, which may be null.
 type RecordHeader = (String, Option<Vec<u8>>);
@@ -79,10 +79,11 @@ impl ResendFormRecord {
         self.headers.iter().map(|(text, _)| text.as_str()).collect::<Vec<_>>().join(" ")
     }
 
-    /// The headers of a typed text: those of the record that it still has, and new ones.
+    /// The headers of a typed text: those of the record that it still has, and new ones, which
+    /// are quoted as in a command.
     ///
     /// # Errors
-    /// A word that is no `NAME=VALUE`.
+    /// A word that is no `NAME=VALUE`, or whose quote is not closed.
     pub(super) fn parse_headers<'t>(&self, typed: &'t str) -> Result<Vec<RecordHeader>, &'t str> {
         let mut unused = self.headers.clone();
         if typed == self.headers_text().trim() {
@@ -102,9 +103,10 @@ impl ResendFormRecord {
                 headers.push(header);
                 rest = rest[text.len()..].trim_start();
             } else {
-                let (name, value) = word.split_once('=').ok_or(word)?;
+                let (header, after) = split_first_word(rest).ok_or(word)?;
+                let (name, value) = header.split_once('=').ok_or(word)?;
                 headers.push((name.into(), Some(value.into())));
-                rest = rest[word.len()..].trim_start();
+                rest = after.trim_start();
             }
         }
         Ok(headers)
@@ -137,5 +139,14 @@ mod tests {
         let edited = [&headers[..2], &[("try".into(), Some("2".into()))]].concat();
         assert_eq!(resend.parse_headers(r"trace id=\xff \x00 none try=2"), Ok(edited));
         assert_eq!(resend.parse_headers("none other"), Err("other"));
+    }
+
+    #[test]
+    fn a_quoted_header_keeps_its_blanks() {
+        let form = ResendFormRecord::default();
+        let header = |name: &str, value: &str| (name.to_owned(), Some(value.into()));
+        let expected = vec![header("a", "x y=z"), header("b", "1  2")];
+        assert_eq!(form.parse_headers(r#"a="x y=z" 'b=1  2'"#), Ok(expected));
+        assert_eq!(form.parse_headers("a='x y=z"), Err("a='x"));
     }
 }

@@ -12,8 +12,8 @@ use crate::typed_values::without_blanks;
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
-use kafkarium_command::quote_word;
 use kafkarium_command::values::{KeyValueArg, format_duration_arg, parse_duration};
+use kafkarium_command::{quote_word, split_words};
 use kafkarium_view::{BrokerId, ClusterView, PlacementPreviewRequest, TopicDetail};
 use std::time::Duration;
 
@@ -125,7 +125,11 @@ fn setting_fields(topic: &ExistingTopic) -> [Field; 4] {
             .with_placeholder("the cluster's"),
         Field::text(
             "settings",
-            &topic.setting,
+            if topic.setting.contains(' ') {
+                quote_word(&topic.setting)
+            } else {
+                topic.setting.clone()
+            },
             "Any other setting: segment.bytes=1048576 max.message.bytes=2000000 …",
         )
         .continuing(true),
@@ -168,9 +172,8 @@ impl TopicForm {
         }
 
         // A setting that the form only showed is not sent.
-        let typed =
-            form.value("settings").split_whitespace().filter(|setting| *setting != before.setting);
-        settings.extend(typed.map(str::to_owned));
+        let typed = split_words(form.value("settings")).unwrap_or_default();
+        settings.extend(typed.into_iter().filter(|setting| *setting != before.setting));
         settings
     }
 
@@ -272,8 +275,13 @@ fn validate_name(form: &Form, name: &str) -> Validation {
 
 /// Every word has to be a topic setting with a valid value, by the cluster's own table.
 fn validate_settings(text: &str) -> Validation {
+    let words = match split_words(text) {
+        Ok(words) => words,
+        Err(error) => return Validation::Invalid(error.to_string()),
+    };
+
     let mut validation = Validation::Valid;
-    for word in text.split_whitespace() {
+    for word in words {
         let Ok(KeyValueArg { key, value }) = word.parse() else {
             return Validation::Invalid(format!("{word}: write KEY=VALUE"));
         };
@@ -353,8 +361,10 @@ impl FormContent for TopicForm {
         let settings = self.changed_settings(form);
         let partitions = form.value("partitions");
         let Some(ExistingTopic { name, .. }) = &self.existing else {
-            let options: String =
-                settings.iter().map(|setting| format!(" --config {setting}")).collect();
+            let options: String = settings
+                .iter()
+                .map(|setting| format!(" --config {}", quote_word(setting)))
+                .collect();
             return vec![format!(
                 "kafka-topics.sh --bootstrap-server {server} --create --topic {} --partitions \
                  {partitions} --replication-factor {}{options}",
@@ -374,8 +384,9 @@ impl FormContent for TopicForm {
         let changes =
             [("add", settings.join(",")), ("delete", self.deleted_settings(form).join(","))];
         let changes = changes.into_iter().filter(|(_, settings)| !settings.is_empty());
-        let options: String =
-            changes.map(|(verb, settings)| format!(" --{verb}-config {settings}")).collect();
+        let options: String = changes
+            .map(|(verb, settings)| format!(" --{verb}-config {}", quote_word(&settings)))
+            .collect();
         if !options.is_empty() {
             commands.push(format!(
                 "kafka-configs.sh --bootstrap-server {server} --alter --topic {name}{options}"

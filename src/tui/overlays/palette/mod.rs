@@ -31,7 +31,9 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::command_effect::effect_lines;
 use crate::widgets::panel::Panel;
 use crate::{commands, glyphs};
-use kafkarium_command::{CommandDoc, CommandParseError, LineCompletion, parse_line};
+use kafkarium_command::{
+    CommandDoc, CommandParseError, LineCompletion, UnfinishedLine, parse_line,
+};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 use tui_input::Input;
@@ -304,12 +306,14 @@ impl CommandPalette {
             return false;
         }
 
-        let typed = line.get(self.completion.from..).unwrap_or_default().trim_end();
+        let unquoted =
+            |word: &str| UnfinishedLine::split(word).map_or(String::new(), |it| it.typed);
+        let typed = unquoted(line.get(self.completion.from..).unwrap_or_default().trim_end());
         (!self.completion.argument.is_empty() || typed.starts_with('-'))
             && !self.completion.allows_other
             && !typed.is_empty()
-            && !self.completion.values.iter().any(|value| value.text.trim_end() == typed)
-            && found.text.starts_with(typed)
+            && !self.completion.values.iter().any(|value| unquoted(&value.text) == typed)
+            && unquoted(&found.text).starts_with(&typed)
     }
 
     fn history_previous(&mut self) -> DialogResponse {
