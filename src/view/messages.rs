@@ -89,8 +89,10 @@ pub struct NetworkMessageRow {
     pub is_one_way: bool,
     /// Its size in bytes, estimated if it was never encoded.
     pub size: u64,
-    /// A few words: `Produce orders-0`.
+    /// A few words, with any error first: `Produce orders-0`.
     pub summary: Arc<str>,
+    /// Shorter forms of the summary, the longest first. Each is true on its own.
+    pub short_labels: Arc<[String]>,
     /// Kafka's name of the first error in it.
     pub error: Option<&'static str>,
     /// Its part in the path of records, if it has one.

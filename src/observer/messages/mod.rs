@@ -10,6 +10,7 @@
 //! descriptions of messages (`summary`).
 
 mod fields;
+mod labels;
 mod record_traffic;
 mod summary;
 
@@ -179,7 +180,8 @@ impl CapturedMessage {
             is_response: summary.is_response,
             is_one_way: matches!(&self.recorded.body, CapturedMessageBody::Request(_, Request::Produce(produce)) if produce.acks == 0),
             size: summary.size,
-            summary: Arc::clone(&summary.text),
+            summary: Arc::clone(&summary.labels.full),
+            short_labels: Arc::clone(&summary.labels.short),
             error: summary.error,
             traffic: summary.traffic.clone(),
             state: self.state,

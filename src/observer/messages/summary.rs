@@ -5,6 +5,7 @@
 //!
 //! Not here: the fields of the selected message (`fields`).
 
+use super::labels::MessageLabels;
 use super::{CapturedMessageBody, CapturedMessageHeader, record_traffic};
 use kafkarium_base::secrets;
 use kafkarium_faults::estimated_size;
@@ -14,7 +15,6 @@ use kafkarium_protocol::field_tree::{self, FrameFieldTree};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use kafkarium_protocol::schema::FieldType;
 use kafkarium_view::RecordTraffic;
-use std::sync::Arc;
 
 /// The maximum number of fields that a summary uses.
 const SUMMARY_FIELDS: usize = 48;
@@ -27,7 +27,7 @@ pub(super) struct NetworkMessageSummary {
     pub correlation_id: u64,
     pub is_response: bool,
     pub size: u64,
-    pub text: Arc<str>,
+    pub labels: MessageLabels,
     pub error: Option<&'static str>,
     /// A heartbeat, or an empty fetch.
     pub is_routine: bool,
@@ -48,19 +48,17 @@ pub(super) fn summarize(body: &CapturedMessageBody) -> NetworkMessageSummary {
 fn summarize_header(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
     let CapturedMessageHeader { api, version, correlation_id, is_response, size } = *outline;
     let kibibytes = size / 1_024;
-    let text = match (api, is_response) {
-        ("Fetch", true) => format!("records {kibibytes} KiB"),
-        (_, true) => format!("{api} answer {kibibytes} KiB"),
-        (_, false) => format!("{api} {kibibytes} KiB"),
+    let labels = match (api, is_response) {
+        ("Fetch", true) => MessageLabels::new("records", &[]),
+        _ => MessageLabels::of_api(api, is_response),
     };
-    let text = text.into();
     NetworkMessageSummary {
         api,
         version,
         correlation_id,
         is_response,
         size,
-        text,
+        labels: labels.with_detail(format!("{kibibytes} KiB")),
         error: None,
         is_routine: false,
         traffic: None,
@@ -88,15 +86,13 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
     let is_routine = error.is_none()
         && (is_heartbeat || (api == "Fetch" && !(is_response && found.records > 0)));
 
-    let mut summary = match (api, is_response) {
-        ("Produce", true) => "ack".to_owned(),
-        ("Fetch", true) if found.records > 0 => "records".to_owned(),
-        (_, true) => format!("{api} answer"),
-        (_, false) => api.to_owned(),
+    let labels = match (error, api, is_response) {
+        (Some(error), ..) => MessageLabels::of_error(api, error),
+        (None, "Produce", true) => MessageLabels::new("ack", &[]),
+        (None, "Fetch", true) if found.records > 0 => MessageLabels::new("records", &[]),
+        _ => MessageLabels::of_api(api, is_response),
     };
-    for part in [error.map(str::to_owned), found.subject] {
-        summary.extend(part.map(|part| format!(" {part}")));
-    }
+    let labels = found.subject.into_iter().fold(labels, MessageLabels::with_detail);
 
     NetworkMessageSummary {
         api,
@@ -104,7 +100,7 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
         correlation_id: u64::try_from(header.correlation_id).unwrap_or_default(),
         is_response,
         size: frame.len() as u64 + 4,
-        text: summary.into(),
+        labels,
         error,
         is_routine,
         traffic: None,
@@ -114,8 +110,8 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
 /// The subject, first error and record bytes in the first fields of a frame.
 #[derive(Default)]
 struct CapturedMessageSummary {
-    /// `orders-0 @12`, `billing`.
-    subject: Option<String>,
+    /// `orders-0` and `@12`, or `billing`.
+    subject: Vec<String>,
     error: Option<&'static str>,
     /// Bytes of record batches.
     records: usize,
@@ -168,8 +164,7 @@ impl CapturedMessageSummary {
         let offset =
             offset.filter(|offset| !offset.starts_with('-')).map(|offset| format!("@{offset}"));
         let group = group.filter(|group| group != "null" && !group.is_empty());
-        let parts: Vec<String> = [location.or(group), offset].into_iter().flatten().collect();
-        found.subject = Some(parts.join(" ")).filter(|subject| !subject.is_empty());
+        found.subject = [location.or(group), offset].into_iter().flatten().collect();
         found
     }
 }
@@ -214,30 +209,30 @@ pub(super) fn peer_api_name(message: &PeerMessage) -> &'static str {
 
 /// What a message between brokers says.
 struct PeerMessageDescription {
-    text: String,
+    labels: MessageLabels,
     /// The name of a response's error.
     error: Option<&'static str>,
     /// Such messages flow all the time in a healthy cluster.
     is_routine: bool,
 }
 
-/// The summary of a message between brokers. An error replaces its text, and is never routine.
+/// The summary of a message between brokers. An error replaces its labels, and is never routine.
 fn summarize_peer_message(message: &PeerMessage) -> NetworkMessageSummary {
     let api = peer_api_name(message);
     let is_response = matches!(message.body, PeerMessageBody::Response(_));
-    let PeerMessageDescription { text, error, is_routine } = match &message.body {
+    let PeerMessageDescription { labels, error, is_routine } = match &message.body {
         PeerMessageBody::Request(request) => describe_peer_request(request, api),
         PeerMessageBody::Response(response) => describe_peer_response(response, api),
     };
 
-    let summary = error.map_or(text, |error| format!("{api} {error}"));
+    let labels = error.map_or(labels, |error| MessageLabels::of_error(api, error));
     NetworkMessageSummary {
         api,
         version: None,
         correlation_id: message.correlation_id,
         is_response,
         size: estimated_size(message),
-        text: summary.into(),
+        labels,
         error,
         is_routine: is_routine && error.is_none(),
         traffic: None,
@@ -245,32 +240,37 @@ fn summarize_peer_message(message: &PeerMessage) -> NetworkMessageSummary {
 }
 
 fn describe_peer_request(request: &PeerRequest, api: &str) -> PeerMessageDescription {
-    let (text, is_routine) = match request {
-        PeerRequest::ReplicaFetch(fetch) => match fetch.partitions.first() {
-            Some(first) if fetch.partitions.len() == 1 => {
-                (format!("Fetch @{}", first.fetch_offset), true)
-            }
-            _ => (format!("Fetch {} partitions", fetch.partitions.len()), true),
+    let of_api = MessageLabels::of_api(api, false);
+    let (labels, is_routine) = match request {
+        // A fetch in a session lists only the partitions whose offset has changed (KIP-227), so
+        // their number is not the number that it fetches.
+        PeerRequest::ReplicaFetch(fetch) => match fetch.partitions.as_slice() {
+            [only] => (of_api.with_detail(format!("@{}", only.fetch_offset)), true),
+            _ => (of_api, true),
         },
-        PeerRequest::QuorumFetch(fetch) => (format!("QuorumFetch @{}", fetch.fetch_offset), true),
-        PeerRequest::BrokerHeartbeat(beat) => {
-            (api.to_owned(), !beat.want_shut_down && !beat.want_fence)
+        PeerRequest::QuorumFetch(fetch) => {
+            (of_api.with_detail(format!("@{}", fetch.fetch_offset)), true)
         }
-        PeerRequest::Vote(vote) if vote.pre_vote => {
-            (format!("pre-vote? epoch {}", vote.epoch), false)
+        PeerRequest::BrokerHeartbeat(beat) => (of_api, !beat.want_shut_down && !beat.want_fence),
+        PeerRequest::Vote(vote) => {
+            let question = if vote.pre_vote {
+                MessageLabels::new("pre-vote?", &["prevote"])
+            } else {
+                MessageLabels::new("Vote?", &[])
+            };
+            (question.with_detail(format!("epoch {}", vote.epoch)), false)
         }
-        PeerRequest::Vote(vote) => (format!("Vote? epoch {}", vote.epoch), false),
         PeerRequest::BeginQuorumEpoch(begin) => {
-            (format!("{} leads, epoch {}", begin.leader, begin.epoch), false)
+            let leads = format!("{} leads", begin.leader);
+            (
+                MessageLabels::new(format!("{leads}, epoch {}", begin.epoch), &[&leads, "elected"]),
+                false,
+            )
         }
-        _ => (api.to_owned(), false),
+        _ => (of_api, false),
     };
 
-    PeerMessageDescription { text, error: None, is_routine }
-}
-
-fn format_record_count(records: i64) -> String {
-    format!("{records} record{}", if records == 1 { "" } else { "s" })
+    PeerMessageDescription { labels, error: None, is_routine }
 }
 
 /// What a broker's response says. Empty fetches and ordinary heartbeats are routine.
@@ -278,7 +278,7 @@ fn describe_peer_response(response: &PeerResponse, api: &str) -> PeerMessageDesc
     let named =
         |error: ErrorCode| Some(error).filter(|error| !error.is_none()).map(ErrorCode::name);
 
-    let (text, error, is_routine) = match response {
+    let (labels, error, is_routine) = match response {
         PeerResponse::ReplicaFetch(body) => {
             let batches = body.partitions.iter().flat_map(|partition| &partition.batches);
             let records: i64 =
@@ -286,9 +286,12 @@ fn describe_peer_response(response: &PeerResponse, api: &str) -> PeerMessageDesc
             let failed = body.partitions.iter().find_map(|partition| named(partition.error));
             let diverges =
                 body.partitions.iter().any(|partition| partition.diverging_epoch.is_some());
-            let text =
-                if diverges { "cut your log".to_owned() } else { format_record_count(records) };
-            (text, named(body.error).or(failed), records == 0 && !diverges)
+            let labels = if diverges {
+                MessageLabels::new("cut your log", &["cut log"])
+            } else {
+                MessageLabels::of_records(records, "record")
+            };
+            (labels, named(body.error).or(failed), records == 0 && !diverges)
         }
         PeerResponse::QuorumFetch(body) => {
             let records: i64 = body
@@ -296,19 +299,26 @@ fn describe_peer_response(response: &PeerResponse, api: &str) -> PeerMessageDesc
                 .iter()
                 .map(|batch| batch.header.next_offset() - batch.header.base_offset)
                 .sum();
-            (format!("{records} metadata records"), named(body.error), records == 0)
+            (MessageLabels::of_records(records, "metadata record"), named(body.error), records == 0)
         }
         PeerResponse::BrokerHeartbeat(body) => {
-            let text = if body.is_fenced { "still fenced" } else { "unfenced" };
-            (text.to_owned(), named(body.error), !body.should_shut_down && !body.is_fenced)
+            let labels = if body.is_fenced {
+                MessageLabels::new("still fenced", &["fenced"])
+            } else {
+                MessageLabels::new("unfenced", &["ok"])
+            };
+            (labels, named(body.error), !body.should_shut_down && !body.is_fenced)
         }
         PeerResponse::Vote(vote) => {
             let text = if vote.vote_granted { "granted" } else { "refused" };
-            (format!("Vote {text}, epoch {}", vote.epoch), named(vote.error), false)
+            let full = format!("Vote {text}, epoch {}", vote.epoch);
+            (MessageLabels::new(full, &[&format!("Vote {text}"), text]), named(vote.error), false)
         }
-        PeerResponse::AlterPartition(body) => (format!("{api} answer"), named(body.error), false),
-        _ => (format!("{api} answer"), None, false),
+        PeerResponse::AlterPartition(body) => {
+            (MessageLabels::of_api(api, true), named(body.error), false)
+        }
+        _ => (MessageLabels::of_api(api, true), None, false),
     };
 
-    PeerMessageDescription { text, error, is_routine }
+    PeerMessageDescription { labels, error, is_routine }
 }

@@ -103,6 +103,20 @@ impl WireFixture {
 }
 
 #[test]
+fn every_label_of_a_refused_write_shows_its_failure() {
+    let mut fixture = WireFixture::new(7);
+    fixture.execute("fail Produce NOT_ENOUGH_REPLICAS");
+    fixture.advance(500);
+
+    let wire = fixture.wire("produce");
+    let refusal = wire.messages.iter().rfind(|message| message.error.is_some()).expect("a refusal");
+    assert_eq!(&*refusal.summary, "NOT_ENOUGH_REPLICAS: Produce orders-0");
+    let expected =
+        ["NOT_ENOUGH_REPLICAS: Produce", "NOT_ENOUGH_REPLICAS", "error: Produce", "error"];
+    assert_eq!(*refusal.short_labels, expected);
+}
+
+#[test]
 fn messages_in_flight() {
     let mut fixture = WireFixture::new(7);
     fixture.pause_on_produce();

@@ -454,20 +454,12 @@ fn draw_arrow(
     pen.draw_text(label_x, row.y, width(&label), &label, theme.fg(text_role));
 }
 
-/// ` Produce orders-0 `, shortened if necessary: without the offset, then without the topic.
+/// The longest label that fits, between blanks. A cut label could mislead, so none is cut.
 fn message_label(message: &NetworkMessageRow, cells: u16) -> String {
-    let full: &str = &message.summary;
-    let no_offset = full.split(" @").next().unwrap_or(full);
-    // A number needs its unit.
-    let brief = no_offset.replace("records", "rec").replace("record", "rec");
-    let starts_with_number = no_offset.starts_with(|first: char| first.is_ascii_digit());
-    let no_topic =
-        if starts_with_number { &brief } else { no_offset.split(' ').next().unwrap_or(no_offset) };
-    let short = [full, no_offset, no_topic].into_iter().find(|text| width(text) <= cells);
-    format!(
-        " {} ",
-        short.map_or_else(|| truncate_middle(no_topic, cells.max(1)).into_owned(), str::to_owned)
-    )
+    let short = message.short_labels.iter().map(String::as_str);
+    let failure_mark = message.error.and(Some(glyphs::DEAD));
+    let mut labels = std::iter::once(&*message.summary).chain(short).chain(failure_mark);
+    labels.find(|label| width(label) <= cells).map(|label| format!(" {label} ")).unwrap_or_default()
 }
 
 /// A message in flight: its label moves, and dots show the rest of its way.
