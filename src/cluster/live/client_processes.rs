@@ -4,8 +4,8 @@
 //! other systems, and for processes of other users, the process is unknown.
 //!
 //! Invariants: the search runs once for all new connections, and uses a small part of the time at
-//! most. Earlier traffic of a connection is assigned afterwards. Only the process id and the
-//! program's name are used, never its arguments.
+//! most. Traffic counts at once, and gets its process afterwards. Only the process id and
+//! the program's name are used, never its arguments.
 //!
 //! Not here: what follows from it (`pipelines`).
 
@@ -39,47 +39,55 @@ pub(crate) struct ClientProcessResolver {
     next_scan: Option<Instant>,
 }
 
+/// The reports of connections that the observer has to apply.
+#[derive(Debug, Default)]
+pub(crate) struct ClientActivity {
+    /// What clients did since the last call.
+    pub new: Vec<ConnectionTrafficReport>,
+    /// Reports that were counted before the search for their process, which has now run.
+    pub resolved: Vec<ConnectionTrafficReport>,
+}
+
 impl ClientProcessResolver {
-    /// Adds connection reports. Returns those of connections whose process is known, or cannot be
-    /// found.
+    /// Searches the processes of new connections, if a search is due.
     pub(crate) fn resolve_reports(
         &mut self,
-        activity: Vec<ConnectionTrafficReport>,
+        mut new: Vec<ConnectionTrafficReport>,
         addrs: &BTreeMap<ConnectionId, ConnectionAddrs>,
-    ) -> Vec<ConnectionTrafficReport> {
-        self.waiting.extend(activity);
-        let has_new =
-            self.waiting.iter().any(|report| !self.known.contains_key(&report.connection));
+    ) -> ClientActivity {
+        let mut unresolved: BTreeSet<ConnectionId> =
+            self.waiting.iter().chain(&new).map(|report| report.connection).collect();
+        unresolved.retain(|id| !self.known.contains_key(id));
+
         let now = Instant::now();
-        if has_new && self.next_scan.is_none_or(|at| at <= now) {
-            self.scan_processes(addrs);
+        if !unresolved.is_empty() && self.next_scan.is_none_or(|at| at <= now) {
+            // A closed connection is forgotten after its last report.
+            let is_reported = |id: &ConnectionId| new.iter().any(|report| report.connection == *id);
+            self.known.retain(|id, _| addrs.contains_key(id) || is_reported(id));
+            self.scan_processes(&unresolved, addrs);
             self.next_scan = Some(now + SCAN_INTERVAL.max(now.elapsed() * SCAN_BACKOFF_FACTOR));
+            return ClientActivity { new, resolved: std::mem::take(&mut self.waiting) };
         }
 
-        let reports = std::mem::take(&mut self.waiting);
-        let (resolved, waiting) =
-            reports.into_iter().partition(|report| self.known.contains_key(&report.connection));
-        self.waiting = waiting;
-        resolved
+        for report in new.iter_mut().filter(|report| unresolved.contains(&report.connection)) {
+            self.waiting.push(report.clone());
+            // These wait, because only the process shows which group a fetch belongs to.
+            report.first_fetches.clear();
+        }
+        ClientActivity { new, resolved: Vec::new() }
     }
 
-    /// Searches the processes of the new connections with waiting reports. `addrs` has all open
-    /// connections; closed ones are forgotten.
-    fn scan_processes(&mut self, addrs: &BTreeMap<ConnectionId, ConnectionAddrs>) {
-        let new_ids = self
-            .waiting
-            .iter()
-            .map(|report| report.connection)
-            .filter(|id| !self.known.contains_key(id));
-        let unresolved: BTreeMap<ConnectionId, Option<ConnectionAddrs>> =
-            new_ids.map(|id| (id, addrs.get(&id).copied())).collect();
-        self.known.retain(|id, _| addrs.contains_key(id));
-
-        let inodes = socket_inodes(unresolved.values().flatten());
+    /// Searches the processes of some connections. `addrs` has all open connections.
+    fn scan_processes(
+        &mut self,
+        unresolved: &BTreeSet<ConnectionId>,
+        addrs: &BTreeMap<ConnectionId, ConnectionAddrs>,
+    ) {
+        let inodes = socket_inodes(unresolved.iter().filter_map(|id| addrs.get(id)));
         let owners = find_socket_owners(inodes.values().copied().collect());
-        for (id, addrs) in unresolved {
-            let inode = addrs.and_then(|addrs| inodes.get(&addrs));
-            self.known.insert(id, inode.and_then(|inode| owners.get(inode).cloned()));
+        for id in unresolved {
+            let inode = addrs.get(id).and_then(|addrs| inodes.get(addrs));
+            self.known.insert(*id, inode.and_then(|inode| owners.get(inode).cloned()));
         }
     }
 
@@ -112,12 +120,15 @@ fn socket_inodes<'a>(
 /// The processes that have these sockets open. The youngest are checked first, until all sockets
 /// are found.
 fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
+    // The cluster's own clients are known by their names, and a closed socket has the inode 0.
+    let of_this_process = BTreeSet::from_iter(procfs::sockets_of_process(std::process::id()));
+    unresolved.retain(|socket| *socket != 0 && !of_this_process.contains(socket));
+
     let mut found = BTreeMap::new();
     if unresolved.is_empty() {
         return found;
     }
 
-    // The cluster's own clients are known by their names.
     for pid in procfs::process_ids().into_iter().filter(|pid| *pid != std::process::id()) {
         let own: Vec<u64> =
             procfs::sockets_of_process(pid).filter(|socket| unresolved.contains(socket)).collect();
@@ -231,6 +242,30 @@ mod tests {
         let other = (addrs.0, SocketAddr::from((Ipv4Addr::LOCALHOST, 1)));
         let found = socket_inodes([addrs, other].iter());
         assert_eq!(found.keys().collect::<Vec<_>>(), [&addrs]);
+    }
+
+    #[test]
+    fn a_report_is_counted_before_the_search_for_its_process() {
+        let reports = vec![ConnectionTrafficReport {
+            connection: ConnectionId(1),
+            identity: Arc::default(),
+            flows: BTreeMap::new(),
+            pause_ms: 0,
+            throttle_ms: 5,
+            measured: None,
+            read_replicas: Vec::new(),
+            first_fetches: Vec::new(),
+        }];
+        let next_scan = Some(Instant::now() + Duration::from_secs(3_600));
+        let mut resolver = ClientProcessResolver { next_scan, ..ClientProcessResolver::default() };
+
+        let before = resolver.resolve_reports(reports.clone(), &BTreeMap::new());
+        assert_eq!((&before.new, before.resolved.len()), (&reports, 0));
+
+        resolver.next_scan = None;
+        let after = resolver.resolve_reports(Vec::new(), &BTreeMap::new());
+        assert_eq!((after.new.len(), after.resolved), (0, reports));
+        assert!(!resolver.has_pending_reports());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! Not here: events (`live_observer.rs`), and the resulting view (`observation`).
 
-use crate::client_processes::ClientProcessResolver;
+use crate::client_processes::{ClientActivity, ClientProcessResolver};
 use crate::history::HostHistoryEvent;
 use crate::live_observer::LiveObserver;
 use crate::socket_server::SocketServer;
@@ -13,7 +13,6 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::BrokerSnapshotScope;
-use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::observation::{DiskUsage, Observer, active_faults};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_storage::inspect_closed_store;
@@ -151,9 +150,12 @@ impl Supervisor {
             observed.observer.apply_last_metadata(image);
         }
 
-        observed
-            .observer
-            .apply_client_counts(&activity, |connection| client_processes.process_of(connection));
+        let process_of = |connection| client_processes.process_of(connection);
+        for report in activity.resolved {
+            let process = process_of(report.connection);
+            observed.observer.assign_client_process(report, process);
+        }
+        observed.observer.apply_client_counts(&activity.new, process_of);
         observed.observer.set_client_errors(self.host.lock_client_errors().clone());
 
         observed.report_dead_logs(stores.dead_logs);
@@ -215,18 +217,15 @@ impl Supervisor {
         slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address?))).collect()
     }
 
-    /// What clients did since the last call, once their processes were searched.
-    fn take_client_activity(
-        &self,
-        client_processes: &mut ClientProcessResolver,
-    ) -> Vec<ConnectionTrafficReport> {
+    /// What clients did since the last call.
+    fn take_client_activity(&self, client_processes: &mut ClientProcessResolver) -> ClientActivity {
         let services = self.socket_servers();
         let mut activity = Vec::new();
         for (service, _) in &services {
             activity.append(&mut service.take_client_reports());
         }
         if activity.is_empty() && !client_processes.has_pending_reports() {
-            return activity;
+            return ClientActivity::default();
         }
 
         let mut addrs = BTreeMap::new();

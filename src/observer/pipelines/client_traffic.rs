@@ -73,6 +73,9 @@ pub struct ClientTopicTraffic {
     /// The last two times at which records passed, each with the timestamp of one of them in
     /// milliseconds since 1970 UTC; the newest last.
     marks: [Option<(u64, i64)>; 2],
+    /// Records that were assigned to it long after they passed, and so belong to no rate.
+    #[serde(default)]
+    earlier_records: u64,
 }
 
 impl Default for ClientTopicTraffic {
@@ -84,6 +87,7 @@ impl Default for ClientTopicTraffic {
             bytes_rate: RateMeter::default(),
             rate_history: TimeSeriesRing::new(SAMPLE_MS, SAMPLES),
             marks: [None; 2],
+            earlier_records: 0,
         }
     }
 }
@@ -101,7 +105,7 @@ impl ClientTopicTraffic {
 
     /// Records that have passed since the first report.
     pub fn record_count(&self) -> u64 {
-        self.records
+        self.records + self.earlier_records
     }
 
     /// Records a second over the last minute, the newest last.
@@ -223,6 +227,15 @@ impl ObservedClient {
     }
 }
 
+fn client_key(identity: &ConnectionIdentity, process: Option<LocalProcess>) -> ObservedClientKey {
+    ObservedClientKey {
+        client_id: Arc::clone(&identity.client_id),
+        host: identity.host.map_or_else(|| Arc::from(""), |host| Arc::from(format!("/{host}"))),
+        process,
+        transactional_id: Arc::clone(&identity.transactional_id),
+    }
+}
+
 /// Whether a report shows a producer or a consumer, and not just an open connection.
 fn has_client_data(counts: &ConnectionTrafficReport) -> bool {
     let has_name =
@@ -281,13 +294,7 @@ impl ObservedClientTraffic {
         self.counted = Some((since_ms, at_ms));
 
         for counts in connections.iter().filter(|counts| has_client_data(counts)) {
-            let ConnectionIdentity { client_id, host, transactional_id, .. } = &*counts.identity;
-            let key = ObservedClientKey {
-                client_id: Arc::clone(client_id),
-                host: host.map_or_else(|| Arc::from(""), |host| Arc::from(format!("/{host}"))),
-                process: process_of(counts.connection),
-                transactional_id: Arc::clone(transactional_id),
-            };
+            let key = client_key(&counts.identity, process_of(counts.connection));
             for fetch in &counts.first_fetches {
                 Arc::make_mut(&mut self.first_fetches).add(&key, *fetch);
             }
@@ -297,6 +304,41 @@ impl ObservedClientTraffic {
         self.clients.retain(|_, client| client.seen_ms + CLIENT_EXPIRY_MS >= at_ms);
         self.sample_rates(at_ms, is_gap);
         self.evict_oldest_clients();
+    }
+
+    /// Moves the traffic of a report that was counted without a process to the client with its
+    /// process, and adds the report's first fetches.
+    pub(crate) fn assign_process(
+        &mut self,
+        mut report: ConnectionTrafficReport,
+        process: Option<LocalProcess>,
+        at_ms: u64,
+    ) {
+        let key = client_key(&report.identity, process);
+        for fetch in &report.first_fetches {
+            Arc::make_mut(&mut self.first_fetches).add(&key, *fetch);
+        }
+        if key.process.is_none() || !has_client_data(&report) {
+            return;
+        }
+
+        let unknown_key = client_key(&report.identity, None);
+        let mut unknown =
+            Arc::unwrap_or_clone(self.clients.remove(&unknown_key).unwrap_or_default());
+        let client = Arc::make_mut(self.clients.entry(key).or_default());
+        for stream_key in std::mem::take(&mut report.flows).into_keys() {
+            let counted = unknown.streams.remove(&stream_key).unwrap_or_default();
+            let records = counted.record_count();
+            let stream = client.streams.entry(stream_key);
+            stream.and_modify(|stream| stream.earlier_records += records).or_insert(counted);
+        }
+        client.apply_counts(&report, at_ms);
+
+        // Other clients with the same id may have no known process.
+        unknown.groups.remove(&report.identity.group);
+        if !unknown.streams.is_empty() || !unknown.groups.is_empty() {
+            self.clients.insert(unknown_key, Arc::new(unknown));
+        }
     }
 
     /// Samples the rates of all clients. Idle ones are not touched, so that recorded states keep

@@ -127,6 +127,40 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> Pipelin
     })
 }
 
+#[test]
+fn a_client_keeps_its_rate_and_count_when_its_process_is_found() {
+    let stream_key = (id_of("orders"), TopicTrafficDirection::Writes);
+    let flow = ConnectionTopicTraffic { records: 2, bytes: 20, at: None, timestamp_ms: START_MS };
+    let report = ConnectionTrafficReport {
+        connection: ConnectionId(1),
+        identity: Arc::default(),
+        flows: [(stream_key, flow)].into(),
+        pause_ms: 0,
+        throttle_ms: 0,
+        measured: None,
+        first_fetches: Vec::new(),
+        read_replicas: Vec::new(),
+    };
+    let mut traffic = ObservedClientTraffic::default();
+    let mut process = None;
+
+    for tick in 1..=100 {
+        let moment = ClusterTime { at_ms: tick * 100, ..ClusterTime::default() };
+        if tick == 80 {
+            process = Some(LocalProcess { pid: 7, name: Arc::from("shop.py") });
+            for _ in 1..tick {
+                traffic.assign_process(report.clone(), process.clone(), moment.at_ms);
+            }
+        }
+        traffic.apply_counts(std::slice::from_ref(&report), |_| process.clone(), &moment);
+
+        let [(key, client)] = Vec::from_iter(traffic.clients())[..] else { panic!("two clients") };
+        let stream = &client.streams[&stream_key];
+        assert_eq!((&key.process, stream.record_count()), (&process, 2 * tick));
+        assert!(tick < 60 || stream.records_per_s().rounded().abs_diff(20) <= 1, "{stream:?}");
+    }
+}
+
 fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsumerGroup {
     let member = |client: &&str| (Arc::from(*client), Arc::from("/127.0.0.1"));
     let waiting = |(topic, records): &(&str, u64)| {

@@ -135,6 +135,15 @@ impl Observer {
         traffic.apply_counts(connections, process_of, &self.timeline.time());
     }
 
+    /// Applies the result of the search for the process of a report that is counted already.
+    pub fn assign_client_process(
+        &mut self,
+        report: ConnectionTrafficReport,
+        process: Option<LocalProcess>,
+    ) {
+        self.clients.traffic_mut().assign_process(report, process, self.timeline.now_ms());
+    }
+
     /// Replaces the counts of clients by those of another observer.
     pub fn set_client_traffic(&mut self, traffic: ObservedClientTraffic) {
         *self.clients.traffic_mut() = traffic;

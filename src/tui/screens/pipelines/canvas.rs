@@ -38,9 +38,9 @@ pub(super) struct PipelineNodeGrid {
     pub box_height: u16,
     step: u16,
     /// The first visible column.
-    pub first_column: usize,
+    first_column: usize,
     /// Their number.
-    pub columns: usize,
+    columns: usize,
     first_row: usize,
     rows: usize,
 }
@@ -98,6 +98,17 @@ impl PipelineNodeGrid {
         let x = self.area.x + column * (self.box_width + self.gap);
         let y = self.area.y + row * self.step;
         Some(Rect { x, y, width: self.box_width, height: self.box_height })
+    }
+
+    /// The arrow that points to a place outside the visible ones.
+    pub(super) fn direction_of_hidden(&self, slot: &PipelineGraphPosition) -> Option<&'static str> {
+        let sides = [
+            ("←", slot.column < self.first_column),
+            ("→", slot.column >= self.first_column + self.columns),
+            ("↑", slot.row < self.first_row),
+            ("↓", slot.row >= self.first_row + self.rows),
+        ];
+        sides.into_iter().find(|(_, is_beyond)| *is_beyond).map(|(arrow, _)| arrow)
     }
 
     /// The item at a cell.

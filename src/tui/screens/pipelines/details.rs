@@ -55,17 +55,25 @@ pub(super) fn node_kind(pipelines: &PipelineGraph, node: &SelectablePipelineNode
     }
 }
 
+/// The words for the problem of a topic, the longest first. A healthy topic has none.
+pub(super) fn topic_states(severity: PartitionSeverity) -> &'static [&'static str] {
+    match severity {
+        PartitionSeverity::Healthy => &[],
+        PartitionSeverity::NoLeader => &["no leader"],
+        PartitionSeverity::Stalled => &["stalled"],
+        PartitionSeverity::MissingCopy => &["under-replicated", "ISR shrunk"],
+    }
+}
+
 /// The most important property of an item, in a few words.
 pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> String {
     match node {
         SelectablePipelineNode::Topic(name) => {
             let Some(topic) = find_topic(pipelines, name) else { return String::new() };
             let partitions = pluralize(topic.partitions as u64, "partition");
-            match topic.severity {
-                PartitionSeverity::Healthy => partitions,
-                PartitionSeverity::NoLeader => format!("{partitions}, no leader"),
-                PartitionSeverity::Stalled => format!("{partitions}, stalled"),
-                PartitionSeverity::MissingCopy => format!("{partitions}, under-replicated"),
+            match topic_states(topic.severity).first() {
+                Some(state) => format!("{partitions}, {state}"),
+                None => partitions,
             }
         }
         SelectablePipelineNode::Application(name) => {

@@ -16,7 +16,7 @@ use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::list::shorten_names;
 use crate::model::Model;
-use crate::pen::{Pen, styled, truncate_middle};
+use crate::pen::{Pen, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, inside};
 use crate::widgets::{mark, sparkline};
@@ -104,12 +104,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 /// The items that are not visible.
 fn hidden_nodes_summary(plan: &PipelineGraphLayout, grid: &PipelineNodeGrid) -> String {
     let mut notes = Vec::new();
-    let after = plan.columns.saturating_sub(grid.first_column + grid.columns);
-    if grid.first_column > 0 {
-        notes.push(format!("‹ {} more", grid.first_column));
-    }
-    if after > 0 {
-        notes.push(format!("{after} more ›"));
+    let boxes = plan.slots.iter().filter(|slot| slot.node.is_some());
+    let hidden = Vec::from_iter(boxes.filter_map(|slot| grid.direction_of_hidden(slot)));
+    for arrow in ["←", "↑", "↓", "→"] {
+        let count = hidden.iter().filter(|direction| **direction == arrow).count();
+        if count > 0 {
+            notes.push(format!("{arrow} {count} more"));
+        }
     }
     if plan.omitted > 0 {
         notes.push(format!("{} quieter ones are left out", plan.omitted));
@@ -171,7 +172,19 @@ fn draw_node(
         x = pen.draw_text(x, inside.y + 1, 1, glyph, theme.fg(role)) + 1;
     }
     let available = inside.right().saturating_sub(x);
-    pen.draw_text(x, inside.y + 1, available, &truncate_middle(&text, available), style);
+
+    // A narrow box leaves out the numbers, so that the state stays whole.
+    let states = match topic {
+        Some(topic) => details::topic_states(topic.severity),
+        None if pipelines.application(node.name()).is_some_and(|it| it.throttle_ms > 0) => {
+            &["throttled"]
+        }
+        None if is_slow => &["too slow"],
+        None => &[],
+    };
+    let mut texts = std::iter::once(text.as_str()).chain(states.iter().copied());
+    let text = texts.find(|text| width(text) <= available).unwrap_or(&text);
+    pen.draw_text(x, inside.y + 1, available, &truncate_middle(text, available), style);
 
     // A third row names an edge that has no line because it leads back, or else has the history.
     if inside.height < 3 {
