@@ -1,5 +1,6 @@
 //! The columns of a list, their cells, and how they share the width.
 
+use super::state::HostSortKey;
 use crate::numbers::UNKNOWN;
 use crate::pen::{Pen, to_single_line, width};
 use crate::theme::ColorRole;
@@ -120,6 +121,7 @@ pub(crate) struct Column<'a, T> {
     /// 0: it always stays. The highest number leaves first.
     pub(super) priority: u8,
     pub(super) is_sortable: bool,
+    pub(super) host_key: Option<HostSortKey>,
 }
 
 impl<'a, T> Column<'a, T> {
@@ -138,6 +140,7 @@ impl<'a, T> Column<'a, T> {
             most: 0,
             priority: 0,
             is_sortable: false,
+            host_key: None,
         }
     }
 
@@ -214,6 +217,12 @@ impl<'a, T> Column<'a, T> {
     #[must_use]
     pub(crate) fn sortable(self) -> Column<'a, T> {
         Column { is_sortable: true, ..self }
+    }
+
+    /// The same for a list that the host sorts.
+    #[must_use]
+    pub(crate) fn sortable_by(self, key: HostSortKey) -> Column<'a, T> {
+        Column { host_key: Some(key), ..self.sortable() }
     }
 
     /// What it claims of the width, given its widest cell, the same without unusually long names,

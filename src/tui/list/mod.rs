@@ -23,6 +23,6 @@ pub(crate) use column::{Cell, Column};
 pub(crate) use names::{FittedNames, NameWidths, shorten_names};
 pub use spec::DrawnList;
 pub(crate) use spec::ListSpec;
-pub use state::{ListCursor, ListOrder, ListState, SelectionMove};
+pub use state::{HostSortKey, ListCursor, ListOrder, ListState, SelectionMove};
 pub(crate) use state::{scroll_offset_for, visible_rows};
 pub(crate) use view::{List, ListFocus, draw_scrollbar, format_position};

@@ -5,6 +5,7 @@
 
 use super::NameWidths;
 use crate::input::KeyCode;
+use kafkarium_view::{GroupSort, GroupSummarySort, TopicSort};
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut, Range};
 
@@ -79,6 +80,16 @@ pub(crate) fn visible_rows(first: usize, index: usize, rows: usize, total: usize
 pub struct ListOrder {
     pub heading: String,
     pub is_descending: bool,
+    /// `None` if the list sorts its rows itself, by the cells of the column.
+    pub host_key: Option<HostSortKey>,
+}
+
+/// What the host sorts a list by, of which the console has only some rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HostSortKey {
+    Topics(TopicSort),
+    Groups(GroupSort),
+    GroupSummaries(GroupSummarySort),
 }
 
 /// The state that all lists have in common, whatever their items are.
@@ -183,8 +194,12 @@ impl<K> DerefMut for ListState<K> {
 
 impl<K: Ord> ListState<K> {
     /// A list that starts sorted by a column.
-    pub(crate) fn sorted_by(heading: &str, is_descending: bool) -> ListState<K> {
-        let order = Some(ListOrder { heading: heading.to_owned(), is_descending });
+    pub(crate) fn sorted_by(
+        heading: &str,
+        is_descending: bool,
+        host_key: Option<HostSortKey>,
+    ) -> ListState<K> {
+        let order = Some(ListOrder { heading: heading.to_owned(), is_descending, host_key });
         ListState { cursor: ListCursor { order, ..ListCursor::default() }, ..ListState::default() }
     }
 

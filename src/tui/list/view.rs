@@ -658,6 +658,7 @@ fn first_order<T>(column: &Column<'_, T>) -> ListOrder {
     ListOrder {
         heading: column.heading.to_string(),
         is_descending: column.kind == ColumnKind::Number,
+        host_key: column.host_key,
     }
 }
 

@@ -13,7 +13,7 @@ use super::layout::ClusterLayout;
 use super::lists::{ERRORS, GROUPS, OWN_CLIENTS};
 use super::own_clients;
 use super::state::ClientRow;
-use crate::list::{Cell, Column, List, ListFocus, ListOrder, ListSpec};
+use crate::list::{Cell, Column, HostSortKey, List, ListFocus, ListOrder, ListSpec};
 use crate::model::Model;
 use crate::numbers::{format_count, format_record_age, pluralize};
 use crate::pen::Pen;
@@ -138,17 +138,13 @@ fn problem_role(group: &GroupSummary) -> Option<ColorRole> {
 
 /// The order in which the host has to sort the groups. By their state, the worst comes first.
 pub(super) fn host_order(order: &ListOrder) -> GroupSummaryOrder {
-    let sort = match order.heading.as_str() {
-        "GROUP" => GroupSummarySort::Name,
-        "MEMBERS" => GroupSummarySort::Members,
-        "LAG IN RECORDS" => GroupSummarySort::Lag,
-        "AGE" => GroupSummarySort::Age,
-        _ => GroupSummarySort::WorstFirst,
+    let Some(HostSortKey::GroupSummaries(sort)) = order.host_key else {
+        return GroupSummaryOrder::default();
     };
     GroupSummaryOrder { sort, is_descending: order.is_descending }
 }
 
-/// The columns of the groups. [`host_order`] refers to their headings.
+/// The columns of the groups.
 fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
     let strong = |group: &GroupSummary, text: String| {
         Cell::new(text, problem_role(group).unwrap_or(ColorRole::Text))
@@ -160,18 +156,18 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
             strong(group, group.row.name.to_string())
         })
         .preferring(44)
-        .sortable(),
+        .sortable_by(HostSortKey::GroupSummaries(GroupSummarySort::Name)),
         Column::word("STATE", |group: &&GroupSummary| {
             Cell::new(group_state_glyph(group.row.state).2, ColorRole::Dim)
         })
         .at_least(9)
         .priority(4)
-        .sortable(),
+        .sortable_by(HostSortKey::GroupSummaries(GroupSummarySort::WorstFirst)),
         Column::number("MEMBERS", |group: &&GroupSummary| {
             Cell::measured(group.row.members, format_count, ColorRole::Dim)
         })
         .priority(1)
-        .sortable(),
+        .sortable_by(HostSortKey::GroupSummaries(GroupSummarySort::Members)),
         Column::text("READS", 10, |group: &&GroupSummary| {
             Cell::new(format_topics(group), ColorRole::Dim)
         })
@@ -181,7 +177,7 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
         Column::number("LAG IN RECORDS", move |group: &&GroupSummary| {
             strong(group, group.waiting().format(format_count))
         })
-        .sortable(),
+        .sortable_by(HostSortKey::GroupSummaries(GroupSummarySort::Lag)),
         Column::number("AGE", |group: &&GroupSummary| {
             Cell::new(
                 if group.age_ms.value().is_some() {
@@ -194,7 +190,7 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
         })
         .at_least(7)
         .priority(2)
-        .sortable(),
+        .sortable_by(HostSortKey::GroupSummaries(GroupSummarySort::Age)),
         Column::text("", 15, |group: &&GroupSummary| {
             let (trend, role) = describe_trend(group);
             match group.cause {

@@ -1,7 +1,7 @@
 //! The state of the Groups screen.
 
-use crate::list::{ListCursor, ListState};
-use kafkarium_view::{GroupMember, GroupRanks, PartitionName};
+use crate::list::{HostSortKey, ListCursor, ListState};
+use kafkarium_view::{GroupMember, GroupRanks, GroupSort, PartitionName};
 use std::sync::Arc;
 
 /// The heading of the order that the screen starts with: the worst group first.
@@ -47,12 +47,16 @@ pub struct GroupsScreen {
 impl Default for GroupsScreen {
     fn default() -> GroupsScreen {
         GroupsScreen {
-            list: ListState::sorted_by(STATE_HEADING, false),
+            list: ListState::sorted_by(
+                STATE_HEADING,
+                false,
+                Some(HostSortKey::Groups(GroupSort::WorstFirst)),
+            ),
             ranks: None,
             pane: GroupsPane::List,
             members: ListState::default(),
             is_member_open: false,
-            partitions: ListState::sorted_by("LAG", true),
+            partitions: ListState::sorted_by("LAG", true, None),
             delivered: ListCursor::default(),
             transactions: ListState::default(),
             evicted: Vec::new(),

@@ -20,7 +20,7 @@ use super::update::{self, GROUPS, MEMBERS, PARTITIONS, TRANSACTIONS};
 use super::{GroupsPane, assignment, member, rebalances, share_group};
 use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout};
-use crate::list::{Cell, Column, List, ListFocus, ListOrder};
+use crate::list::{Cell, Column, HostSortKey, List, ListFocus, ListOrder};
 use crate::model::Model;
 use crate::numbers::{format_count, format_duration, format_lag};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
@@ -75,30 +75,30 @@ fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &
     }
 }
 
-/// The columns of the groups. [`host_order`] refers to their headings.
+/// The columns of the groups.
 fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
     vec![
         Column::name("GROUP", |row: &&'a GroupRow| {
             let (glyph, role, _) = row_state(row);
             Cell::new(&*row.name, ColorRole::Text).with_glyph(glyph, role)
         })
-        .sortable(),
+        .sortable_by(HostSortKey::Groups(GroupSort::Name)),
         Column::word(STATE_HEADING, |row: &&GroupRow| {
             let (_, role, word) = row_state(row);
             Cell::new(word, role)
         })
         .at_least(9)
-        .sortable(),
+        .sortable_by(HostSortKey::Groups(GroupSort::WorstFirst)),
         Column::number("MEMBERS", |row: &&GroupRow| {
             Cell::measured(row.members, format_count, ColorRole::Text)
         })
         .priority(1)
-        .sortable(),
+        .sortable_by(HostSortKey::Groups(GroupSort::Members)),
         Column::number("LAG", |row: &&GroupRow| {
             Cell::measured(row.lag, format_lag, lag_role(row.lag)).bold_if(true)
         })
         .at_least(6)
-        .sortable(),
+        .sortable_by(HostSortKey::Groups(GroupSort::Lag)),
         Column::picture("LAST 60 S", (12, 24), |pen, row: &&GroupRow, area| {
             let role = if lag_role(row.lag) == ColorRole::Lag {
                 ColorRole::LagLow
@@ -113,15 +113,13 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
 
 /// A request with only the order in which the host has to sort.
 pub(super) fn host_order(order: Option<&ListOrder>) -> GroupsViewParameters {
-    let Some(ListOrder { heading, is_descending }) = order else {
+    let Some(&ListOrder { host_key: Some(HostSortKey::Groups(sort)), is_descending, .. }) = order
+    else {
         return GroupsViewParameters::default();
     };
-    let (sort, is_reversed) = match heading.as_str() {
-        STATE_HEADING => (GroupSort::WorstFirst, *is_descending),
-        "MEMBERS" => (GroupSort::Members, !is_descending),
-        "LAG" => (GroupSort::Lag, !is_descending),
-        _ => (GroupSort::Name, *is_descending),
-    };
+
+    // The host begins with the largest number.
+    let is_reversed = is_descending != matches!(sort, GroupSort::Members | GroupSort::Lag);
     GroupsViewParameters { sort, is_reversed, ..GroupsViewParameters::default() }
 }
 

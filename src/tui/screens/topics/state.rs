@@ -1,6 +1,7 @@
 //! The state of the Topics screen.
 
-use crate::list::ListState;
+use crate::list::{HostSortKey, ListState};
+use kafkarium_view::TopicSort;
 use std::sync::Arc;
 
 /// The heading of the order that the screen starts with.
@@ -27,7 +28,11 @@ pub struct TopicsScreen {
 impl Default for TopicsScreen {
     fn default() -> TopicsScreen {
         TopicsScreen {
-            list: ListState::sorted_by(HEALTH, false),
+            list: ListState::sorted_by(
+                HEALTH,
+                false,
+                Some(HostSortKey::Topics(TopicSort::WorstFirst)),
+            ),
             internal: false,
             is_settings_focused: false,
             is_edit_pending: false,

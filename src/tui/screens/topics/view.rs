@@ -16,7 +16,7 @@ use super::state::HEALTH;
 use super::update::{SETTINGS, TOPICS, selected_topic_detail};
 use crate::glyphs;
 use crate::layout::ScreenLayout;
-use crate::list::{Cell, Column, List, ListFocus, ListOrder};
+use crate::list::{Cell, Column, HostSortKey, List, ListFocus, ListOrder};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_lag, format_offset, format_size, pluralize};
 use crate::pen::{Pen, wrap};
@@ -51,12 +51,13 @@ fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow
             Cell::new(&*row.name, if row.internal { ColorRole::Dim } else { ColorRole::Text })
                 .with_glyph(glyph, role)
         })
-        .sortable(),
-        Column::number("PARTITIONS", move |row: &&TopicRow| count(row.partitions)).sortable(),
+        .sortable_by(HostSortKey::Topics(TopicSort::Name)),
+        Column::number("PARTITIONS", move |row: &&TopicRow| count(row.partitions))
+            .sortable_by(HostSortKey::Topics(TopicSort::Partitions)),
         Column::number("RECORDS", |row: &&TopicRow| {
             Cell::number(row.records, format_count, ColorRole::Text)
         })
-        .sortable(),
+        .sortable_by(HostSortKey::Topics(TopicSort::Records)),
         Column::number("LAG", move |row: &&TopicRow| {
             let of_other_groups = has_unmeasured_groups.then_some(Measured::Unknown);
             Cell::measured(
@@ -66,25 +67,25 @@ fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow
             )
         })
         .at_least(5)
-        .sortable(),
+        .sortable_by(HostSortKey::Topics(TopicSort::Lag)),
         Column::number("REPLICAS", move |row: &&TopicRow| count(row.replicas))
             .priority(3)
-            .sortable(),
+            .sortable_by(HostSortKey::Topics(TopicSort::Replicas)),
         Column::number("MIN ISR", move |row: &&TopicRow| setting(row, count(row.min_isr)))
             .priority(4)
-            .sortable(),
+            .sortable_by(HostSortKey::Topics(TopicSort::MinIsr)),
         Column::number("RECORDS/S", |row: &&TopicRow| {
             Cell::new(row.records_per_s.format(format_lag), ColorRole::Text)
         })
         .priority(2)
-        .sortable(),
+        .sortable_by(HostSortKey::Topics(TopicSort::Rate)),
         Column::picture("", (14, 14), draw_rate_history).priority(6),
         Column::number("SIZE", |row: &&TopicRow| {
             Cell::number(row.bytes, format_size, ColorRole::Text)
         })
         .at_least(8)
         .priority(1)
-        .sortable(),
+        .sortable_by(HostSortKey::Topics(TopicSort::Size)),
         Column::word("CLEANUP", move |row: &&'a TopicRow| {
             setting(row, Cell::new(&*row.cleanup, ColorRole::Text))
         })
@@ -93,26 +94,20 @@ fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow
             let (_, role, text) = topic_health(row);
             Cell::new(text, role)
         })
-        .sortable(),
+        .sortable_by(HostSortKey::Topics(TopicSort::WorstFirst)),
     ]
 }
 
 /// The order that the host has to sort by, and whether it is reversed.
 pub(super) fn host_order(order: Option<&ListOrder>) -> (TopicSort, bool) {
-    let Some(ListOrder { heading, is_descending }) = order else {
+    let Some(&ListOrder { host_key: Some(HostSortKey::Topics(sort)), is_descending, .. }) = order
+    else {
         return (TopicSort::WorstFirst, false);
     };
-    match heading.as_str() {
-        "NAME" => (TopicSort::Name, *is_descending),
-        "PARTITIONS" => (TopicSort::Partitions, !is_descending),
-        "RECORDS/S" => (TopicSort::Rate, !is_descending),
-        "RECORDS" => (TopicSort::Records, !is_descending),
-        "LAG" => (TopicSort::Lag, !is_descending),
-        "REPLICAS" => (TopicSort::Replicas, !is_descending),
-        "MIN ISR" => (TopicSort::MinIsr, !is_descending),
-        "SIZE" => (TopicSort::Size, !is_descending),
-        _ => (TopicSort::WorstFirst, *is_descending),
-    }
+
+    // The host begins with the largest number.
+    let is_number = !matches!(sort, TopicSort::Name | TopicSort::WorstFirst);
+    (sort, is_descending != is_number)
 }
 
 fn draw_rate_history(pen: &mut Pen<'_>, row: &&TopicRow, area: Rect) {
