@@ -73,14 +73,33 @@ fn undo_last(
 
     let now = host.cluster_time();
     Ok(match host.with_faults(|faults| entry.action(faults, now)) {
-        UndoAction::Execute(opposite) => ExecutedCommand {
-            reply: label_reply(&opposite, execute(host, &opposite)),
-            opposite: Some(*opposite),
-        },
+        UndoAction::Execute(opposite) => execute_opposite(host, *opposite),
         UndoAction::Revert(command, change) => {
             ExecutedCommand { reply: revert(host, command, change)?, opposite: None }
         }
     })
+}
+
+/// Executes the command that reverts another one.
+fn execute_opposite(host: &mut impl ClusterCommandHost, opposite: Command) -> ExecutedCommand {
+    let reply = execute(host, &opposite);
+
+    // The opposites of these commands fail only if their client has ended, by itself or with its
+    // topic. The user has not meant an older entry, so this `undo` ends here.
+    let client = match opposite {
+        Command::Produce(_) if !reply.is_success() => "load",
+        Command::Consume(_) if !reply.is_success() => "reader",
+        _ => {
+            return ExecutedCommand {
+                reply: label_reply(&opposite, reply),
+                opposite: Some(opposite),
+            };
+        }
+    };
+    let text = format!(
+        "The {client} has ended already, so `{opposite}` is dropped. Nothing else is undone."
+    );
+    ExecutedCommand { reply: Reply::success(text), opposite: None }
 }
 
 /// Removes the brokers that a later command has started, ended or removed. Returns whether anything

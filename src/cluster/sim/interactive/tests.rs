@@ -86,6 +86,29 @@ fn a_killed_broker_is_shown_dead_and_the_ledger_loses_nothing() {
     assert!(!execute_line(&mut sim, "undo").is_success(), "nothing is left to undo");
 }
 
+#[test]
+fn undo_drops_the_entry_of_an_ended_client_and_undoes_nothing_else() {
+    let mut sim = loaded_sim(3);
+    for line in [
+        "clock skew 1 +1s",
+        "topic create t",
+        "produce t --rate 1/s",
+        "consume orders --group g --name r",
+        "consume kill r",
+        "topic delete t",
+    ] {
+        assert!(execute_line(&mut sim, line).is_success(), "{line}");
+    }
+
+    for client in ["reader", "load"] {
+        let reply = execute_line(&mut sim, "undo");
+        let says_so = format!("{reply:?}").contains(&format!("The {client} has ended already"));
+        assert!(reply.is_success() && says_so, "{reply:?}");
+    }
+    let reply = execute_line(&mut sim, "undo");
+    assert!(format!("{reply:?}").contains("clock skew 1"), "{reply:?}");
+}
+
 fn position(sim: &InteractiveSim) -> (u64, u64, u64) {
     (
         sim.timeline().now().as_millis(),
