@@ -751,7 +751,8 @@ fn is_about_internal_topic(event: &Value) -> bool {
 /// Formats an event: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.
 fn format_event(event: &Value) -> String {
     let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let is_shown = |name: &str| !["at_ms", "event", "fact", "what", "id", "cause"].contains(&name);
+    let is_shown =
+        |name: &str| !["at_ms", "event", "fact", "what", "id", "cause", "sentence"].contains(&name);
     let fields = event
         .as_object()
         .into_iter()

@@ -195,7 +195,7 @@ fn format_command_row(doc: &CommandDoc) -> String {
 
 fn write_conditions(text: &mut String) {
     text.push_str("\n## Conditions\n\n`wait`, `expect` and `run until` take a condition. In a shell, put `<` and `>` in \
-         quotes.\n\n| condition | what it compares |\n|---|---|\n");
+         quotes. A name with a blank needs quotes too: `wait lag 'billing old' = 0`.\n\n| condition | what it compares |\n|---|---|\n");
     for (example, meaning) in CONDITIONS {
         append_fmt(text, format_args!("| `{example}` | {} |\n", escape_cell(meaning)));
     }
