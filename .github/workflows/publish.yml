@@ -4,7 +4,7 @@
 # This workflow has not run, because the project is not hosted. Only actionlint has checked it (.ci/lint-scripts).
 #
 # Before the first tag:
-# - Set `repository` in Cargo.toml to the real address. The packages and the Homebrew formula link to it.
+# - Set `repository` in Cargo.toml to the real address. The packages link to it.
 # - Choose "GitHub Actions" as the source of Pages, and allow the tags `v*` in the environment `github-pages`.
 # - To upload the wheel to PyPI, add the secret PYPI_TOKEN. Without it, that step is skipped.
 #
