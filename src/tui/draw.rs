@@ -1,7 +1,7 @@
 //! Draws the console: a pure function from model, view, theme and size to a buffer.
 //!
 //! ```text
-//! kafkarium  local · 5 brokers  y localhost:9092,…                 ● LIVE  12:04:31.520
+//! kafkarium  local · 5 brokers  localhost:9092,…  y copy           ● LIVE  12:04:31.520
 //! 1 Cluster  2 Partition  3 Wire …
 //!  FAILOVER  Broker 2 died 2.4 s ago. 3 partitions got new leaders. +1 more      w why?
 //! ▲ ledger  …
@@ -20,6 +20,7 @@ use super::model::{ClusterPane, Model};
 use super::overlays::Dialog;
 use super::pen::{Pen, StyledText, styled};
 use super::regions::{Regions, Target};
+use super::scene::LinkDots;
 use super::screen::Screen;
 use super::screens::{error_pages, learn, records};
 use super::screenshot::Frame;
@@ -43,6 +44,16 @@ pub fn draw_console(
     pen.clear(area, ThemeBackgroundRole::Canvas);
     draw_frame(&mut pen, model, view, area);
     downgrade_for_terminal(theme, buffer);
+}
+
+/// Draws everything but the dots of the scene, and returns those. The buffer still needs
+/// [`downgrade_for_terminal`].
+pub(crate) fn draw_without_dots(model: &Model, buffer: &mut Buffer) -> Vec<LinkDots> {
+    let area = buffer.area;
+    let mut pen = Pen { animated_dots: Some(Vec::new()), ..Pen::new(buffer, &model.theme) };
+    pen.clear(area, ThemeBackgroundRole::Canvas);
+    draw_frame(&mut pen, model, &model.view, area);
+    pen.animated_dots.unwrap_or_default()
 }
 
 /// Draws the screen of a model for a file. An SVG has large letters as text.

@@ -3,13 +3,16 @@
 //! since the console started.
 //!
 //! Invariant: a frame is due only after a change: at most 30 per second, 10 if only offsets and
-//! rates have changed, 4 for the clock alone, none while the cluster is paused.
+//! rates have changed, 4 for the clock alone, none while the cluster is paused. While the dots of
+//! the scene move, cheaper frames between these make 20 per second.
 //!
 //! Not here: waiting, showing a frame, and commands that need a terminal or a file (the front end,
 //! such as `terminal`).
 
 use crate::commands;
+use crate::dot_animation::{DOT_FRAME_TIME, DotAnimation};
 use crate::draw::{draw_console, draw_for_file};
+use crate::held_key::HeldKeyFilter;
 use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
@@ -52,6 +55,9 @@ pub struct ConsoleModelDriver {
     tails: OpenTails,
     /// The last state of the SQL query that the console got.
     sql: SqlQueryState,
+    held_key: HeldKeyFilter,
+    /// The dots of the last frame, if it has a scene that can move.
+    animation: Option<DotAnimation>,
 }
 
 impl ConsoleModelDriver {
@@ -74,12 +80,16 @@ impl ConsoleModelDriver {
             last_request: None,
             tails: OpenTails::default(),
             sql: SqlQueryState::default(),
+            held_key: HeldKeyFilter::default(),
+            animation: None,
         }
     }
 
     /// How long to wait for input.
     pub fn input_timeout(&self, now: Duration) -> Duration {
-        self.time_until_frame(now).map_or(POLL_INTERVAL, |left| left.min(POLL_INTERVAL))
+        let deadlines = [self.next_dot_frame_at(), self.held_key.deadline()];
+        let waits = deadlines.into_iter().flatten().map(|at| at.saturating_sub(now));
+        waits.chain(self.time_until_frame(now)).fold(POLL_INTERVAL, Duration::min)
     }
 
     /// The time until the next frame may be drawn; `None` if nothing has changed.
@@ -97,14 +107,50 @@ impl ConsoleModelDriver {
         self.time_until_frame(now) == Some(Duration::ZERO)
     }
 
+    fn next_dot_frame_at(&self) -> Option<Duration> {
+        self.animation.as_ref()?.next_frame_at()
+    }
+
+    /// Whether it is time for [`Self::draw_dot_frame`].
+    pub fn is_dot_frame_due(&self, now: Duration) -> bool {
+        self.next_dot_frame_at().is_some_and(|at| at <= now)
+    }
+
+    /// Draws the model, and begins to move the dots of its scene unless the terminal is too slow.
+    pub fn draw_frame(&mut self, now: Duration, buffer: &mut Buffer) {
+        let model = &self.model;
+        let previous = self.animation.take();
+        if self.frame_time <= DOT_FRAME_TIME {
+            self.animation = DotAnimation::start(model, previous.as_ref(), now, buffer);
+        }
+        if self.animation.is_none() {
+            draw_console(model, &model.view, &model.theme, buffer.area, buffer);
+        }
+    }
+
+    /// Draws the last frame again with its dots moved on. It needs no new view.
+    pub fn draw_dot_frame(&mut self, now: Duration, buffer: &mut Buffer) {
+        match &mut self.animation {
+            Some(animation) if animation.fits(buffer) => animation.draw(&self.model, now, buffer),
+            _ => self.draw_frame(now, buffer),
+        }
+    }
+
     /// Requests a frame although the model is the same: the screen has another size, or has lost
     /// its content.
     pub fn request_frame(&mut self) {
         self.pending_change = ViewChangeLevel::State;
     }
 
-    /// Handles a key, a mouse event or pasted text.
+    /// Handles a key, a mouse event or pasted text. The second press of a key that confirms takes
+    /// effect in a later [`Self::poll_cluster`], because the key may be held down.
     pub fn on_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
+        for msg in self.held_key.on_input(&self.model, msg, now) {
+            self.apply_input(backend, msg, now);
+        }
+    }
+
+    fn apply_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
         self.pending_change = ViewChangeLevel::State;
         self.has_input = true;
 
@@ -156,8 +202,12 @@ impl ConsoleModelDriver {
         self.tails.execute(backend, Cmd::CloseTail);
     }
 
-    /// Handles replies, records and changes of the cluster.
+    /// Handles replies, records and changes of the cluster. To be called after all waiting input.
     pub fn poll_cluster(&mut self, backend: &mut impl ConsoleBackend, now: Duration) {
+        if let Some(key) = self.held_key.poll(&self.model, now) {
+            self.apply_input(backend, key, now);
+        }
+
         for reply in backend.take_replies() {
             self.pending_change = ViewChangeLevel::State;
             self.dispatch_message(backend, Msg::Reply(reply));

@@ -1,7 +1,7 @@
 //! Keys and mouse events, without a terminal library. The names are those of crossterm.
 
 /// A key that was pressed, or that repeats.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KeyEvent {
     pub code: KeyCode,
     pub modifiers: KeyModifiers,

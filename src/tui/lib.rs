@@ -17,11 +17,13 @@
 
 mod attached;
 pub mod commands;
+mod dot_animation;
 pub mod draw;
 pub mod driver;
 mod glyphs;
 mod header;
 pub mod headline;
+mod held_key;
 pub mod input;
 mod key_bar;
 pub mod key_binding;

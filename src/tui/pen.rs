@@ -9,6 +9,7 @@
 use super::glyphs::{ENTER, SELECTED};
 use super::key_names::key_event_for_name;
 use super::regions::{Regions, Target};
+use super::scene::LinkDots;
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Position, Rect};
@@ -37,6 +38,8 @@ pub struct Pen<'a> {
     pub(crate) regions: Option<Regions>,
     /// The large texts so far, if the frame is drawn for an SVG, which needs no letters of blocks.
     pub(crate) svg_texts: Option<Vec<SvgLargeText>>,
+    /// The dots of the scene so far, if they are left out of the frame for an animation to draw.
+    pub(crate) animated_dots: Option<Vec<LinkDots>>,
 }
 
 /// The names of one or more keys, such as `h l`, and what they do.
@@ -239,7 +242,7 @@ pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
 
 impl<'a> Pen<'a> {
     pub fn new(buffer: &'a mut Buffer, theme: &'a Theme) -> Pen<'a> {
-        Pen { buffer, theme, regions: None, svg_texts: None }
+        Pen { buffer, theme, regions: None, svg_texts: None, animated_dots: None }
     }
 
     pub(crate) fn is_recording(&self) -> bool {

@@ -8,7 +8,7 @@ use crate::glyphs::ENTER;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::key_names::key_name;
 use crate::msg::{Cmd, DialogResponse};
-use crate::pen::{KeyLabel, Pen, styled, width, wrap};
+use crate::pen::{KeyLabel, Pen, split_to_width, styled, width, wrap};
 use crate::text_input::{apply_key, draw_input, insert_text};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::StyledLine;
@@ -28,6 +28,8 @@ pub struct ConfirmDialog {
     pub title: String,
     /// The effects, in sentences.
     pub text: String,
+    /// The latest effect that the cluster has predicted, which follows the text.
+    pub(crate) predicted_effect: String,
     /// The same command of Kafka's own tools. Empty: there is none.
     pub kafka_command: String,
     /// The key that confirms, unless a name has to be typed.
@@ -88,6 +90,7 @@ impl ConfirmDialog {
         ConfirmDialog {
             title,
             text,
+            predicted_effect: String::new(),
             kafka_command: String::new(),
             key,
             verb,
@@ -105,6 +108,7 @@ impl ConfirmDialog {
         let stays_open = self.typed_name.is_some() || self.is_cancelled;
 
         reason.clone_into(&mut self.text);
+        self.predicted_effect.clear();
         self.kafka_command.clear();
         self.typed_name = None;
         self.is_cancelled = true;
@@ -133,14 +137,17 @@ impl ConfirmDialog {
         confirming.into_iter().chain([("Esc", self.safe_verb())]).collect()
     }
 
-    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
-        let is_control_c =
-            key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL);
+    /// Whether a key would run its command.
+    pub(crate) fn is_confirmed_by(&self, key: &KeyEvent) -> bool {
         let is_confirming = key_name(key).as_deref() == Some(self.confirming_key());
-        if (is_confirming && self.can_confirm()) || (is_control_c && self.is_leaving()) {
+        (is_confirming && self.can_confirm()) || (is_control_c(key) && self.is_leaving())
+    }
+
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+        if self.is_confirmed_by(key) {
             return DialogResponse::close_with(self.cmd.clone());
         }
-        if is_control_c
+        if is_control_c(key)
             || key.code == KeyCode::Esc
             || (key.code == KeyCode::Enter && self.is_leaving())
         {
@@ -164,11 +171,7 @@ impl ConfirmDialog {
 
     /// Adds the effect that the cluster predicts.
     pub(crate) fn add_predicted_effect(&mut self, text: &str) {
-        if text.starts_with(&self.text) {
-            text.clone_into(&mut self.text);
-        } else if !self.text.contains(text) {
-            self.text = format!("{}\n{text}", self.text);
-        }
+        text.clone_into(&mut self.predicted_effect);
     }
 
     /// The effects, and below them who uses the thing, the request, and the same command of Kafka's
@@ -198,15 +201,20 @@ impl ConfirmDialog {
                     .map(|row| vec![styled(row, theme.bold(ColorRole::Text))]),
             );
         }
-        lines.extend(wrap(&self.text, cells).into_iter().map(|row| vec![styled(row, text)]));
+        for paragraph in [&self.text, &self.predicted_effect] {
+            if !paragraph.is_empty() {
+                lines.extend(wrap(paragraph, cells).into_iter().map(|row| vec![styled(row, text)]));
+            }
+        }
         lines.push(Vec::new());
 
         for (mut label, detail) in details.into_iter().filter(|(_, detail)| !detail.is_empty()) {
             let style = theme.fg(if label == "Used" { ColorRole::Dead } else { ColorRole::Dim });
-            for row in wrap(detail, cells.saturating_sub(LABEL_CELLS as u16)) {
+            // A name keeps all its blanks, because the user may copy the command.
+            for row in split_to_width(detail, cells.saturating_sub(LABEL_CELLS as u16)) {
                 lines.push(vec![
                     styled(format!("{:LABEL_CELLS$}", std::mem::take(&mut label)), style),
-                    styled(row, text),
+                    styled(row.to_owned(), text),
                 ]);
             }
         }
@@ -266,4 +274,8 @@ impl ConfirmDialog {
             );
         }
     }
+}
+
+fn is_control_c(key: &KeyEvent) -> bool {
+    key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL)
 }

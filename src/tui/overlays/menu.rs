@@ -128,6 +128,11 @@ impl ActionMenu {
         vec![(ENTER, enter), ("Esc", "close")]
     }
 
+    /// The selected command, if its effect is shown and the key would run it.
+    pub(crate) fn command_confirmed_by(&self, key: &KeyEvent) -> Option<&Cmd> {
+        (key.code == KeyCode::Enter && self.is_effect_shown).then(|| &self.selected().cmd)
+    }
+
     pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         match key.code {
             KeyCode::Esc => DialogResponse::close(),

@@ -42,8 +42,13 @@ impl Scene {
         let theme = pen.theme;
         let mut joints = BTreeMap::new();
 
-        for shape in &self.shapes {
+        if let Some(dots) = &mut pen.animated_dots {
+            dots.extend_from_slice(&self.dots);
+        }
+
+        for (index, shape) in self.shapes.iter().enumerate() {
             match shape {
+                _ if pen.animated_dots.is_some() && self.dot_shapes.contains(&index) => {}
                 SceneShape::Frame { area, role, is_dashed, .. } if area.height == 1 => {
                     let side = if *is_dashed { "╎" } else { "│" };
                     for x in [area.x, area.right() - 1] {

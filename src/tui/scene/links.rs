@@ -1,24 +1,15 @@
 //! The links of a scene on which records travel, and the messages on them.
 //!
-//! Invariant: a dot is a captured message, or many of them on one link. While time passes, a
-//! message that is too fast for the eye is shown for [`DOT_MS`]; in a pause and in the past every
-//! dot is where its message is.
+//! Not here: where a message is on its link (`dots`).
 
 use super::clients::{add_consumers, add_producers};
+use super::dots::{DOT_MS, DotMessage, LinkDots};
 use super::traffic::{is_cut, route};
 use super::{Scene, SceneInput, SceneShape, SceneSymbol};
 use crate::theme::ColorRole;
 use kafkarium_faults::CLIENTS;
-use kafkarium_view::{
-    BrokerId, NetworkMessageRow, NetworkMessageState, PartitionDetailView, RecordTrafficKind,
-    ViewTimeMode,
-};
+use kafkarium_view::{BrokerId, PartitionDetailView, RecordTrafficKind, ViewTimeMode};
 use ratatui::layout::{Position, Rect};
-
-/// The least real time that a dot takes for its link, in milliseconds.
-const DOT_MS: u64 = 350;
-/// More messages of a kind on a link are drawn as a flow.
-const DOTS_MAX: usize = 3;
 
 /// The way of a partition's records from one end to another. [`CLIENTS`] stands for the producers
 /// or the consumers.
@@ -69,6 +60,7 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
     }
 
     // Records come last, so that they cover other dots in the same cell.
+    let first_dot = scene.shapes.len();
     for kind in
         [RecordTrafficKind::Fetch, RecordTrafficKind::Acknowledgement, RecordTrafficKind::Records]
     {
@@ -76,6 +68,7 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
             add_dots(scene, input, link, kind);
         }
     }
+    scene.dot_shapes = first_dot..scene.shapes.len();
 }
 
 /// The links of the partition with this index: none without a leader. Only the selected partition
@@ -158,21 +151,7 @@ fn stale_receiver(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Op
     (epoch < partition.leader_epoch && input.is_responsive(receiver)).then_some(receiver)
 }
 
-/// How far a message has come on its link, in thousandths; `None` if it is not on it.
-fn progress_permille(message: &NetworkMessageRow, now_us: u64, least_us: u64) -> Option<u64> {
-    let arrival_us = match message.state {
-        NetworkMessageState::InFlight(Some(at_us)) | NetworkMessageState::Delivered(at_us) => at_us,
-        NetworkMessageState::InFlight(None) | NetworkMessageState::Held => return Some(500),
-        NetworkMessageState::Dropped(..) => return None,
-    };
-    let travel_us = arrival_us.saturating_sub(message.sent_us).max(least_us);
-    let progress =
-        (now_us.saturating_sub(message.sent_us) * 1_000).checked_div(travel_us).unwrap_or(1_000);
-    (progress < 1_000 || message.state.is_in_flight()).then_some(progress.min(999))
-}
-
-/// Adds the messages of one kind. Records travel along a link. Fetches and acknowledgements travel
-/// against it, one at a time, and only for the selected partition.
+/// Adds the messages of one kind. Only the selected partition has fetches and acknowledgements.
 fn add_dots(
     scene: &mut Scene,
     input: &SceneInput<'_>,
@@ -193,34 +172,23 @@ fn add_dots(
         ViewTimeMode::Paused { .. } | ViewTimeMode::Rewound { .. } => 0,
     };
 
-    let is_still = input.options.reduced_motion;
     let wanted =
         Some(if is_along { (link.from, link.to, kind) } else { (link.to, link.from, kind) });
     let messages =
         wire.messages.iter().filter(|message| route(input, link.partition, message) == wanted);
-    let progress = messages.filter_map(|message| progress_permille(message, wire.at_us, least_us));
-
-    // The last cell has the arrow.
-    let length = link.cells.len() - 1;
-    let mut steps: Vec<usize> =
-        progress.map(|done| if is_still { 500 } else { done as usize } * length / 1_000).collect();
-    if steps.len() > DOTS_MAX {
-        // A flow: dots at equal distances, which the clock moves.
-        let spacing = if is_along { 5 } else { length };
-        let cells_moved =
-            if is_still { 1 } else { (wire.at_us * 5).checked_div(least_us).unwrap_or(1) };
-        let phase = cells_moved % spacing as u64;
-        steps = (phase as usize..length).step_by(spacing).collect();
-    } else if !is_along {
-        steps.truncate(1);
-    }
+    let dots = LinkDots {
+        kind,
+        // The last cell has the arrow.
+        cells: link.cells[..link.cells.len() - 1].to_vec(),
+        messages: messages.map(DotMessage::of).collect(),
+        view_us: wire.at_us,
+        least_us,
+        is_still: input.options.reduced_motion,
+    };
 
     let symbol = SceneSymbol::Message(kind);
-    for step in steps {
-        scene.add_symbol(
-            link.cells[if is_along { step } else { length - 1 - step }],
-            symbol,
-            symbol.role(),
-        );
+    for at in dots.positions_at(wire.at_us) {
+        scene.add_symbol(at, symbol, symbol.role());
     }
+    scene.dots.push(dots);
 }

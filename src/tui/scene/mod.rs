@@ -24,6 +24,7 @@ mod axis;
 mod brokers;
 mod cells;
 mod clients;
+mod dots;
 mod geometry;
 mod heading;
 mod legend;
@@ -35,6 +36,7 @@ mod sentence;
 mod svg;
 mod traffic;
 
+pub(crate) use dots::LinkDots;
 pub(crate) use heading::shown_losses;
 pub use log_cells::scene_log_cells;
 
@@ -169,6 +171,10 @@ pub struct Scene {
     records_per_cell: i64,
     /// How many partitions have rows.
     partitions_shown: usize,
+    /// The messages on its links, from which an animation computes the dots of other times.
+    dots: Vec<LinkDots>,
+    /// The indexes of the shapes that are those dots at the time of the view.
+    dot_shapes: Range<usize>,
 }
 
 impl Scene {
@@ -233,6 +239,8 @@ impl Scene {
             shapes: Vec::new(),
             records_per_cell: 1,
             partitions_shown: 0,
+            dots: Vec::new(),
+            dot_shapes: 0..0,
         }
     }
 

@@ -191,6 +191,16 @@ impl ScreenRecording {
         }
         self.scene = scene;
 
+        self.record_output(now_ms)
+    }
+
+    /// Adds what the terminal has got since the last frame to an asciicast. An SVG has only the
+    /// frames of [`Self::record_frame`].
+    ///
+    /// # Errors
+    /// If writing fails, or when the recording is full.
+    pub(crate) fn record_output(&mut self, now_ms: u64) -> io::Result<()> {
+        let RecordingEncoder::Asciicast(writer) = &mut self.encoder else { return Ok(()) };
         writer.write_output(now_ms, &String::from_utf8_lossy(&self.capture.take_bytes()))
     }
 

@@ -12,7 +12,7 @@ use super::formats::{self, AsciicastVersion};
 use super::recording::{ScreenRecording, TeeStdout, TerminalOutputCapture};
 use super::saving;
 use super::{events, scores};
-use crate::draw::{downgrade_for_terminal, draw_console};
+use crate::draw::downgrade_for_terminal;
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyModifiers};
@@ -325,6 +325,8 @@ struct ConsoleApp {
     saved_scores: LessonScores,
     /// The process was stopped, and has not taken over the terminal again.
     was_stopped: bool,
+    /// The terminal has responded to the first query in time.
+    has_answered_probe: bool,
 }
 
 impl ConsoleApp {
@@ -398,6 +400,7 @@ impl ConsoleApp {
             lessons_file: options.lessons_file,
             saved_scores,
             was_stopped: false,
+            has_answered_probe: probe.latency_ms.is_some(),
         })
     }
 
@@ -452,8 +455,13 @@ impl ConsoleApp {
             if self.run_terminal_commands(backend)? || self.quit_flag.load(Ordering::Acquire) {
                 return Ok(ConsoleExitReason::Quit);
             }
-            if self.driver.is_frame_due(self.started_at.elapsed()) {
-                self.render(backend)?;
+
+            let now = self.started_at.elapsed();
+            if self.driver.is_frame_due(now) {
+                self.render(backend, now)?;
+            } else if self.driver.is_dot_frame_due(now) {
+                self.screen.draw(|_, buffer| self.driver.draw_dot_frame(now, buffer))?;
+                self.write_to_recording(|recording, now_ms, _| recording.record_output(now_ms));
             }
         }
     }
@@ -469,7 +477,13 @@ impl ConsoleApp {
                 self.driver.model.theme = self.driver.model.theme.with_background(is_light);
                 return;
             }
-            TerminalEvent::CursorColumn(_) => return,
+            TerminalEvent::CursorColumn(_) => {
+                // F3 with a modifier has the same bytes as that response.
+                if !self.has_answered_probe {
+                    self.driver.frame_time = REMOTE_FRAME_TIME;
+                }
+                return;
+            }
         };
         self.driver.on_input(backend, msg, self.started_at.elapsed());
     }
@@ -642,7 +656,7 @@ impl ConsoleApp {
     }
 
     /// Gets a view and draws it.
-    fn render(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<()> {
+    fn render(&mut self, backend: &mut impl ConsoleBackend, now: Duration) -> io::Result<()> {
         let Size { width, height } = self.screen.terminal.size()?;
         if (width, height) != (self.driver.model.area.width, self.driver.model.area.height) {
             self.write_to_recording(|recording, now_ms, _| {
@@ -653,9 +667,7 @@ impl ConsoleApp {
 
         self.driver.refresh_view(backend);
         self.run_terminal_commands(backend)?;
-        let model = &self.driver.model;
-        self.screen
-            .draw(|area, buffer| draw_console(model, &model.view, &model.theme, area, buffer))?;
+        self.screen.draw(|_, buffer| self.driver.draw_frame(now, buffer))?;
 
         self.write_to_recording(ScreenRecording::record_frame);
         self.save_lesson_scores();

@@ -29,7 +29,9 @@ pub(super) fn on_checked(
         Some(produce) => (format!("Write to {}?", preview.name), produce),
         None => (format!("{line}?"), Cmd::Submit(line.clone())),
     };
-    let question = ConfirmDialog::new(title, preview.effect, ("D", "do it"), cmd);
+    let mut question = ConfirmDialog::new(title, String::new(), ("D", "do it"), cmd);
+    // Each forecast begins with the side effect, and replaces this text.
+    question.predicted_effect = preview.effect;
     let typed_name = Some(TypedName::of(&preview.name));
     model.pending_change = None;
     model.overlays.push(Dialog::Confirm(ConfirmDialog { typed_name, ..question }));

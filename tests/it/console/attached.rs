@@ -118,6 +118,28 @@ fn nothing_is_destroyed_before_its_name_is_typed() {
 }
 
 #[test]
+fn a_new_preview_replaces_the_last_one_in_a_confirmation() {
+    use kafkarium_tui::msg::{CommandEffectPreview, Msg};
+    use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect};
+
+    let mut console = attached_console(Scenario::Healthy, true, 80, 24);
+    super::run_in_palette(&mut console, "topic delete orders");
+    for records in 1..=30 {
+        let text = format!("This removes {records} records.");
+        console.send(Msg::Forecast(CommandEffectPreview {
+            line: "topic delete orders".to_owned(),
+            effect: Some(PredictedCommandEffect::new(CommandEffectSeverity::Severe, text)),
+            undo: None,
+            preview: None,
+        }));
+    }
+
+    let text = console.text();
+    assert_eq!(text.matches("This removes").count(), 1, "{text}");
+    assert!(text.contains("removes 30 records") && text.contains("cannot be undone"), "{text}");
+}
+
+#[test]
 fn a_read_only_cluster_refuses_with_what_would_allow_it() {
     let mut console = attached_console(Scenario::Healthy, false, 120, 36);
     assert!(

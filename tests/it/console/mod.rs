@@ -9,6 +9,7 @@ mod end_to_end;
 mod faults;
 mod groups;
 mod habits;
+mod held_keys;
 mod learn;
 mod partition;
 mod past;

@@ -2,6 +2,7 @@
 //! the others.
 
 pub mod demo;
+pub mod driven;
 pub mod fake;
 pub mod lesson;
 pub mod simulated;
