@@ -1,8 +1,9 @@
 //! Roles and themes: drawing code chooses a role, and only this file assigns a colour to it.
 //!
 //! Invariants: no other file of the console names a colour (`tests/it/console/mod.rs` checks it).
-//! Text has a contrast of at least 4.5 : 1 (8 : 1 with high contrast, tested). Without colours,
-//! every role with a meaning differs from plain text by an attribute.
+//! Text has a contrast of at least 4.5 : 1 (8 : 1 with high contrast, and 3 : 1 in the light theme
+//! with the 16 colours of xterm; all are tested). Without colours, every
+//! role with a meaning differs from plain text by an attribute.
 //!
 //! Not here: symbols and words, which show every state too.
 
@@ -212,7 +213,8 @@ const TERMINAL_ANSI16: Ansi16Palette = {
     Ansi16Palette { palette: &DARK, backgrounds: [Reset; 3], roles, chip_text: Black }
 };
 
-/// On a white background that the console paints itself: the terminal may be dark.
+/// On a white background that the console paints itself: the terminal may be dark. Text does not
+/// keep the pale ones of these colours: see [`readable_light_ansi16`].
 const LIGHT_ANSI16: Ansi16Palette = Ansi16Palette {
     palette: &LIGHT,
     backgrounds: [Color::White, Color::White, Color::LightCyan],
@@ -226,7 +228,7 @@ const LIGHT_ANSI16: Ansi16Palette = Ansi16Palette {
         Color::Green,
         Color::Yellow,
         Color::Red,
-        Color::Yellow,
+        Color::LightBlue,
         Color::LightMagenta,
         Color::LightGreen,
         Color::LightYellow,
@@ -415,6 +417,30 @@ impl Theme {
             (ColorDepth::Ansi16, ThemeName::Dark) => |color| to_ansi16(&DARK_ANSI16, color),
         };
         map_colors(buffer, reduce);
+
+        if (self.depth, self.name) == (ColorDepth::Ansi16, ThemeName::Light) {
+            for cell in &mut buffer.content {
+                cell.fg = readable_light_ansi16(cell.fg, cell.bg);
+            }
+        }
+    }
+}
+
+/// The colour that text gets on a background of the light theme with 16 colours. The yellow, green
+/// and cyan of xterm have a contrast of about 2 : 1 with white, so they serve only as fills.
+fn readable_light_ansi16(text: Color, background: Color) -> Color {
+    match background {
+        Color::White | Color::LightCyan | Color::Reset => match text {
+            Color::Yellow | Color::LightYellow => Color::LightRed,
+            Color::Green => Color::Blue,
+            Color::LightGreen | Color::Cyan => Color::LightBlue,
+            Color::LightMagenta => Color::Magenta,
+            Color::Gray => Color::DarkGray,
+            Color::White => Color::Black,
+            readable => readable,
+        },
+        Color::Black | Color::DarkGray | Color::Red | Color::Blue | Color::Magenta => Color::White,
+        _ => Color::Black,
     }
 }
 
@@ -577,6 +603,48 @@ mod tests {
                     selected >= 4.5 || role == ColorRole::Faint,
                     "{role:?} has {selected:.2} in a selected row"
                 );
+            }
+        }
+    }
+
+    /// The default of xterm for one of the 16 colours.
+    fn xterm_rgb(color: Color) -> u32 {
+        match color {
+            Color::Black => 0x000000,
+            Color::Red => 0xCD0000,
+            Color::Green => 0x00CD00,
+            Color::Yellow => 0xCDCD00,
+            Color::Blue => 0x0000EE,
+            Color::Magenta => 0xCD00CD,
+            Color::Cyan => 0x00CDCD,
+            Color::Gray => 0xE5E5E5,
+            Color::DarkGray => 0x7F7F7F,
+            Color::LightRed => 0xFF0000,
+            Color::LightGreen => 0x00FF00,
+            Color::LightYellow => 0xFFFF00,
+            Color::LightBlue => 0x5C5CFF,
+            Color::LightMagenta => 0xFF00FF,
+            Color::LightCyan => 0x00FFFF,
+            Color::White => 0xFFFFFF,
+            other => panic!("{other:?} is not one of the 16 colours"),
+        }
+    }
+
+    #[test]
+    fn the_light_theme_is_readable_in_the_sixteen_colours_of_xterm() {
+        let theme = Theme::new(ThemeName::Light).with_color_depth(ColorDepth::Ansi16);
+        let fills = [&LIGHT.roles[..], &LIGHT.epochs].concat();
+        let inks = [LIGHT.chip_text, DARK.chip_text, LIGHT.greyed_out];
+
+        for text in fills.iter().chain(&inks) {
+            for background in fills.iter().chain(&LIGHT.backgrounds) {
+                let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 1, 1));
+                buffer.set_string(0, 0, "7", Style::new().fg(rgb(*text)).bg(rgb(*background)));
+                theme.reduce_colors(&mut buffer);
+
+                let cell = &buffer.content[0];
+                let ratio = contrast(xterm_rgb(cell.fg), xterm_rgb(cell.bg));
+                assert!(ratio >= 3.0, "{:?} on {:?} has {ratio:.2}", cell.fg, cell.bg);
             }
         }
     }

@@ -708,6 +708,10 @@ impl ObservedPartition {
         let in_isr = self.state.isr.contains(&broker);
         let report = self.replica_report(broker);
         match liveness_of(liveness, broker) {
+            // Being eligible distinguishes a replica only where there are others.
+            BrokerAvailability::Dead if self.state.replicas.len() == 1 => {
+                return ReplicaSyncStatus::Dead;
+            }
             BrokerAvailability::Dead
                 if self.last_complete_replica() == Some(broker)
                     || (leader.is_none() && self.state.elr.contains(&broker)) =>

@@ -1,9 +1,9 @@
 //! The rows of the loads and consumers that the console has started, and their actions.
 //!
 //! ```text
-//!  OWN CLIENT    DOES                 RATE
-//!  demo          writes clicks +2    200/s
-//!  orders-app-1  reads in orders-app        suspended
+//!  BUILT-IN CLIENT  ACTIVITY                           RATE
+//!  demo             produces to 3 topics              200/s
+//!  orders-app-1     consumes in group orders-app  suspended
 //! ```
 
 use super::client_commands::{
@@ -67,22 +67,20 @@ pub(super) fn rows(model: &Model, view: &ClusterView) -> Vec<ClientRow> {
 
 fn columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a OwnClient>> {
     vec![
-        Column::name("OWN CLIENT", |client: &&'a OwnClient| {
+        Column::name("BUILT-IN CLIENT", |client: &&'a OwnClient| {
             Cell::new(&*client.name, ColorRole::Client)
         })
         .preferring(30)
         .sortable(),
-        Column::text("DOES", 16, |client: &&OwnClient| {
+        Column::text("ACTIVITY", 20, |client: &&OwnClient| {
             let text = match (&client.group, &client.topics[..]) {
-                (Some(group), _) => format!("reads in {group}"),
-                (None, [first, others @ ..]) if !others.is_empty() => {
-                    format!("writes {first} +{}", others.len())
-                }
-                (None, topics) => format!("writes {}", topics.concat()),
+                (Some(group), _) => format!("consumes in group {group}"),
+                (None, [topic]) => format!("produces to {topic}"),
+                (None, topics) => format!("produces to {} topics", topics.len()),
             };
             Cell::new(text, ColorRole::Dim)
         })
-        .preferring(30),
+        .preferring(40),
         Column::number("RATE", |client: &&OwnClient| match client.group {
             _ if is_client_suspended(view, client) => Cell::new("suspended", ColorRole::Lag),
             Some(_) => Cell::new("", ColorRole::Text),

@@ -21,6 +21,7 @@ use kafkarium_view::{
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// Last stable offset.
 const LSO: &str = "┊";
@@ -34,6 +35,8 @@ const NOT_READ_LABEL: &str = "not read since it died";
 const LAST_REPORTED_LABEL: &str = "as last reported";
 /// Between batches.
 const BORDER: &str = "▏";
+/// A batch with fewer cells has no offset written on it.
+const NUMBERED_BATCH_CELLS: usize = 4;
 
 /// Consecutive offsets of a replica that have the same leader epoch.
 #[derive(Debug, Clone, Copy)]
@@ -127,6 +130,7 @@ pub(super) fn draw_replica_logs(
             if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
         draw_log(pen, replica, track, axis, dead_label);
         draw_compacted_offsets(pen, replica, track, axis);
+        draw_missing_records(pen, detail, replica, track, axis);
         if layout.right < frame.body.right() {
             draw_log_end(pen, view, detail, replica, track, layout);
         }
@@ -142,6 +146,13 @@ pub(super) fn draw_replica_logs(
             range.word = "only here";
         }
         draw_divergent_tail(pen, replica, track, axis, range);
+    }
+
+    // Numbers come last and only into free cells, because a part of one reads as another number.
+    for track in &layout.tracks {
+        let replica = &detail.replicas[track.index];
+        draw_batch_offsets(pen, replica, track, axis);
+        draw_missing_label(pen, detail, replica, track, axis);
     }
 
     if layout.hidden > 0 {
@@ -271,7 +282,7 @@ fn truncated_range(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Op
     has_truncated.then_some((truncation.to, truncation.from))
 }
 
-/// The visible log: a colour for each leader epoch, a line and three digits for each batch.
+/// The visible log: a colour for each leader epoch, and a line for each batch.
 /// `dead_label` is written on a dead broker's log whose epochs are unknown.
 fn draw_log(
     pen: &mut Pen<'_>,
@@ -332,7 +343,7 @@ fn draw_log(
     }
 }
 
-/// The border of each batch, and the last three digits of its first offset.
+/// The border of each batch, and a word on those that end a transaction.
 fn draw_batches(
     pen: &mut Pen<'_>,
     replica: &ReplicaLogView,
@@ -363,15 +374,112 @@ fn draw_batches(
             pen.draw_text(column, y, 1, BORDER, style);
         }
         let available = u16::try_from(cells).unwrap_or(0).saturating_sub(1);
-        if available >= 3 {
-            let digits = match batch.base_offset {
-                ..1_000 => batch.base_offset.to_string(),
-                offset => format!("{:03}", offset % 1_000),
-            };
-            pen.draw_text(column + 1, track.y, available, &digits, style);
-        }
         if batch.is_control && track.height > 2 && available >= 1 {
             pen.draw_text(column + 1, track.y + 2, available, "end", style);
+        }
+    }
+}
+
+/// How many of the first cells in some columns of a row have this symbol.
+fn leading_cells_with(pen: &Pen<'_>, columns: Range<u16>, y: u16, symbol: &str) -> u16 {
+    let has_symbol = |x: &u16| pen.buffer.cell((*x, y)).is_some_and(|cell| cell.symbol() == symbol);
+    columns.take_while(has_symbol).count() as u16
+}
+
+/// The first offset of each batch that has room for all its digits.
+fn draw_batch_offsets(
+    pen: &mut Pen<'_>,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowSpan,
+    axis: &OffsetAxis,
+) {
+    let end = replica.log_end.unwrap_or(0);
+    let batches = replica.batches.as_deref().unwrap_or_default();
+    for batch in batches.iter().filter(|batch| batch.base_offset >= axis.from) {
+        let columns = axis.columns_of(batch.base_offset, (batch.last_offset + 1).min(end));
+        if columns.len() < NUMBERED_BATCH_CELLS {
+            continue;
+        }
+
+        let x = columns.start + 1;
+        let text = format_offset(batch.base_offset);
+        if width(&text) <= leading_cells_with(pen, x..columns.end, track.y, " ") {
+            pen.draw_text(
+                x,
+                track.y,
+                width(&text),
+                &text,
+                pen.theme.epoch_style(batch.leader_epoch),
+            );
+        }
+    }
+}
+
+/// The columns of the records that a replica lacks, if it is down or out of sync.
+fn missing_columns(
+    detail: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    axis: &OffsetAxis,
+) -> Option<Range<u16>> {
+    let keeps_up = replica.in_isr && replica.role.is_running();
+    if keeps_up || replica.behind == 0 || replica.diverges_at.is_some() {
+        return None;
+    }
+
+    // A cell with records of both kinds belongs to the log.
+    let columns =
+        axis.columns_of(0, replica.log_end?).end..axis.columns_of(0, detail.log_end()?).end;
+    (!columns.is_empty()).then_some(columns)
+}
+
+/// Marks the records that a replica lacks, as the scene does.
+fn draw_missing_records(
+    pen: &mut Pen<'_>,
+    detail: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowSpan,
+    axis: &OffsetAxis,
+) {
+    let Some(columns) = missing_columns(detail, replica, axis) else { return };
+    let style = pen.theme.fg(ColorRole::Faint);
+    for y in track.y..track.y + track.height {
+        pen.draw_repeated_glyph(
+            columns.start,
+            y,
+            columns.end - columns.start,
+            glyphs::MISSING,
+            style,
+        );
+    }
+}
+
+/// Says where such a replica's log ends, which may be far to the left of the axis, and how many
+/// records it lacks.
+fn draw_missing_label(
+    pen: &mut Pen<'_>,
+    detail: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowSpan,
+    axis: &OffsetAxis,
+) {
+    let Some(columns) = missing_columns(detail, replica, axis) else { return };
+    let Some(end) = replica.log_end.map(format_offset) else { return };
+    let arrow = glyphs::ARROW_LEFT;
+    let records = pluralize(replica.behind, "record");
+    let labels = [
+        format!("{arrow} its log ends at {end}, and lacks {records} "),
+        format!("{arrow} ends at {end}, lacks {records} "),
+        format!("{arrow} ends at {end} "),
+    ];
+
+    // A watermark can cross the range, so the label takes the first place where it fits.
+    let y = track.y + (track.height - 1) / 2;
+    for label in labels {
+        let cells = width(&label);
+        let fits = |x: &u16| leading_cells_with(pen, *x..columns.end, y, glyphs::MISSING) >= cells;
+        if let Some(x) = columns.clone().find(fits) {
+            pen.draw_text(x, y, cells, &label, pen.theme.fg(ColorRole::Lag));
+            return;
         }
     }
 }
