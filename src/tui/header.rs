@@ -1,7 +1,7 @@
 //! The first rows: the cluster, its faults, the time, and the tabs.
 //!
 //! ```text
-//!  kafkarium  local · 3 brokers   y localhost:9092–9094    2 faults  u undo   ● LIVE  12-31 12:04:31.520 JST
+//!  kafkarium  local · 3 brokers   localhost:9092–9094  y copy  2 faults  u undo   ● LIVE  12-31 12:04:31.520 JST
 //!  1 Cluster  2 Partition  4 Groups  5 Topics  7 Faults  9 Learn  ? more
 //! ```
 //! Invariants: the tabs are the same on every screen of one width, and the place of `? more` shows
@@ -10,10 +10,11 @@
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;
 use super::numbers::{format_cluster_time, format_count, pluralize};
-use super::pen::{Pen, StyledText, styled, styled_width, width};
+use super::pen::{KEY_GAP, Pen, StyledText, styled, styled_width, width};
 use super::regions::Target;
 use super::screen::Screen;
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use super::update::time::{NORMAL_SPEED, chosen_speed_permille};
 use super::{attached, glyphs};
 use kafkarium_view::{ClusterView, LessonView, SimulationInfo, ViewTimeMode};
 use ratatui::layout::Rect;
@@ -28,7 +29,7 @@ struct ScreenTab {
 }
 
 /// The text and the colour of the badge that shows whether time passes.
-fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
+fn clock_badge(model: &Model, view: &ClusterView) -> (String, ColorRole) {
     if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
         return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
     }
@@ -40,23 +41,26 @@ fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
         );
     }
 
+    let permille = match view.clock {
+        ViewTimeMode::Live { speed_permille } => speed_permille,
+        _ => chosen_speed_permille(model),
+    };
+    let speed = match permille {
+        NORMAL_SPEED => String::new(),
+        _ => format!("×{} ", f64::from(permille) / f64::from(NORMAL_SPEED)),
+    };
+
     match view.clock {
-        ViewTimeMode::Live { speed_permille: 1_000 } => {
-            (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync)
-        }
-        ViewTimeMode::Live { speed_permille } => {
-            let speed = f64::from(speed_permille) / 1_000.0;
-            (format!(" {} LIVE ×{speed} ", glyphs::ALIVE), ColorRole::Sync)
-        }
+        ViewTimeMode::Live { .. } => (format!(" {} LIVE {speed}", glyphs::ALIVE), ColorRole::Sync),
         ViewTimeMode::Paused { stale_ms: None } => {
-            (format!(" {} PAUSED ", glyphs::HALTED), ColorRole::Lag)
+            (format!(" {} PAUSED {speed}", glyphs::HALTED), ColorRole::Lag)
         }
         ViewTimeMode::Paused { stale_ms: Some(stale) } => {
             (format!(" {} STALE {} s ", glyphs::HALTED, stale / 1_000), ColorRole::Lag)
         }
         ViewTimeMode::Rewound { behind_ms } => {
             let behind = format!("{}.{} s", behind_ms / 1_000, behind_ms % 1_000 / 100);
-            (format!(" {} REWOUND T−{behind} ", glyphs::REWOUND), ColorRole::Lead)
+            (format!(" {} REWOUND T−{behind} {speed}", glyphs::REWOUND), ColorRole::Lead)
         }
     }
 }
@@ -107,7 +111,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
             attached::access_mode_badge(view, &model.theme, frame),
         ]
         .concat();
-        let time = width(&format_header_time(view, frame)) + width(&clock_badge(view).0);
+        let time = width(&format_header_time(view, frame)) + width(&clock_badge(model, view).0);
         available = available.saturating_sub(time + styled_width(&badges) + 1);
     }
 
@@ -174,7 +178,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         at = pen.draw_text(brand, y, 5, "rium ", theme.bold(ColorRole::Text));
     }
 
-    let (chip, role) = clock_badge(view);
+    let (chip, role) = clock_badge(model, view);
     let time = format_header_time(view, frame);
     let end = frame.area.right();
     let mut right = pen.draw_text_right(at, end, y, &time, theme.bold(ColorRole::Text));
@@ -298,25 +302,27 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
     let forms = forms.map(|(host, servers)| (host, servers, ""));
     let with_http: &[_] = if http.is_empty() { &[] } else { &with_http };
 
-    for &(host, servers, http) in with_http.iter().chain(&forms) {
-        let mut pieces: Vec<StyledText<'_>> = Vec::new();
-        if !host.is_empty() {
-            pieces.push(styled(format!("{host}   "), theme.fg(ColorRole::Dim)));
-        }
-        if !servers.is_empty() {
-            pieces.push(styled("y ", theme.bold(ColorRole::Focus)));
-            pieces.push(styled(servers.to_string(), theme.fg(ColorRole::Client)));
-        }
-        if !http.is_empty() {
-            pieces.push(styled(format!("  {http}"), theme.fg(ColorRole::Client)));
-        }
-        pieces.push(styled("  ", theme.fg(ColorRole::Dim)));
+    // The addresses are of more use than the key that copies them.
+    let copy = [("y", "copy")];
+    let attempts = [(with_http, true), (with_http, false), (&forms[..], true), (&forms[..], false)];
+    for (forms, has_key) in attempts {
+        let keys: &[_] = if has_key && !all.is_empty() { &copy } else { &[] };
+        let key_cells = if keys.is_empty() { 0 } else { pen.keys_width(keys) + KEY_GAP };
 
-        if from + styled_width(&pieces) <= until {
-            pen.draw_styled(from, y, until - from, &pieces);
-            let x = from + if host.is_empty() { 0 } else { width(host) + 3 };
-            let cells = if servers.is_empty() { 0 } else { width(servers) + 2 };
-            pen.record_key(Rect { x, y, width: cells, height: 1 }, "y");
+        for &(host, servers, http) in forms {
+            let with_gap = |text: &str, gap| if text.is_empty() { 0 } else { width(text) + gap };
+            let servers_x = from + with_gap(host, 3);
+            let keys_x = servers_x + with_gap(servers, KEY_GAP);
+            let http_x = keys_x + key_cells;
+            if http_x + with_gap(http, KEY_GAP) > until {
+                continue;
+            }
+
+            pen.draw_text(from, y, width(host), host, theme.fg(ColorRole::Dim));
+            pen.draw_text(servers_x, y, width(servers), servers, theme.fg(ColorRole::Client));
+            pen.record_key(Rect { x: servers_x, y, width: width(servers), height: 1 }, "y");
+            pen.draw_keys(keys_x, y, key_cells, keys);
+            pen.draw_text(http_x, y, width(http), http, theme.fg(ColorRole::Client));
             return;
         }
     }

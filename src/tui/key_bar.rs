@@ -33,15 +33,10 @@ fn screen_keys(model: &Model) -> Vec<KeyLabel<'static>> {
     // The past has the same keys on every screen, and no others.
     if let Some(past) = model.past {
         let space = if past.played_at_ms.is_some() { "stop" } else { "play" };
-        return vec![
-            ("End", "live"),
-            ("[ ]", "1 s"),
-            (", .", "step"),
-            ("{ }", "event"),
-            ("Space", space),
-            ("m", "mark"),
-            ("", "the past is read-only"),
-        ];
+        let mut keys = vec![("End", "live"), ("[ ]", "1 s"), ("{ }", "event"), ("Space", space)];
+        keys.extend(model.view.host.can.slow.then_some(("- =", "speed")));
+        keys.extend([(", .", "step"), ("m", "mark"), ("", "the past is read-only")]);
+        return keys;
     }
 
     let mut keys = Vec::new();

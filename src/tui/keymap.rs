@@ -93,16 +93,13 @@ const SHARED: &[KeyBinding] = &[
     }),
     clock_binding("-", "slower", KeyBindingRequirement::Slow, |model| {
         time::change_speed(model, false)
-    })
-    .live_only(),
+    }),
     clock_binding("=", "faster", KeyBindingRequirement::Slow, |model| {
         time::change_speed(model, true)
-    })
-    .live_only(),
+    }),
     clock_binding("+", "faster", KeyBindingRequirement::Slow, |model| {
         time::change_speed(model, true)
     })
-    .live_only()
     .in_help_section(HelpSection::Unlisted),
     clock_binding(
         "End",

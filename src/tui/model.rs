@@ -98,8 +98,6 @@ pub struct Model {
     pub past: Option<PlaybackPosition>,
     /// The marked times, in cluster time.
     pub marks: Vec<u64>,
-    /// The times from which a simulated cluster was rewound to an event, the latest first.
-    pub rewound_from: Vec<u64>,
     /// The time of the last screenshot, in cluster time, and the number of screenshots with this
     /// time.
     pub screenshots: (u64, u32),
@@ -131,6 +129,8 @@ pub struct PlaybackPosition {
     pub end_ms: u64,
     /// If the recording plays: the real time up to which it has played.
     pub played_at_ms: Option<u64>,
+    /// The speed at which it plays, in thousandths of real time.
+    pub speed_permille: u32,
 }
 
 /// A pressed key, as an audience sees it.
@@ -196,7 +196,7 @@ impl Model {
             self.toasts.last().is_some_and(|toast| toast.level != HeadlineSeverity::Good);
         let frame = match frame.height {
             _ if !kill_preview::is_shown(self) => {
-                frame.with_message_rows(rows, rows > 1 || has_problem)
+                frame.with_message_rows(rows, rows > 1 || has_problem || self.past.is_some())
             }
             // A row that is always there takes the timeline only where the body has none to spare.
             HeightBreakpoint::Short => frame.with_message_rows(rows, false),

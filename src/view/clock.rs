@@ -50,6 +50,8 @@ pub struct SimulationInfo {
     pub steps: u64,
     /// It was rewound, and the later events are still kept: a command discards them.
     pub is_past: bool,
+    /// The first of those later events: its id, and its time in milliseconds.
+    pub next_event: Option<(u64, u64)>,
 }
 
 impl ClusterView {

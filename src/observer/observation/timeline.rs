@@ -192,6 +192,20 @@ impl ObservedTimeline {
         EventPage { events: events.iter().map(to_json).collect(), has_gap, last_id }
     }
 
+    /// The id and the time of the first event that a timeline shows at or after a time.
+    pub(crate) fn first_event_from(&self, from_ms: u64) -> Option<(u64, u64)> {
+        let entries = (1..=self.events.last_id()).rev().map_while(|id| self.events.get(id));
+        let mut later = Vec::from_iter(entries.filter(|entry| entry.at_ms >= from_ms));
+        later.sort_by_key(|entry| (entry.at_ms, entry.id));
+
+        // A timeline leaves out some events of internal partitions.
+        let first = later.into_iter().find(|entry| {
+            let shown = self.events.timeline(entry.at_ms, u64::MAX).events;
+            shown.iter().any(|event| event.id == entry.id)
+        })?;
+        Some((first.id, first.at_ms))
+    }
+
     /// The events in the requested window before a time.
     pub(crate) fn view(&self, end_ms: u64, request: &ViewRequest) -> Timeline {
         let most = |samples: &[u32]| samples.iter().copied().max().unwrap_or(0);

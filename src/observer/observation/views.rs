@@ -177,6 +177,12 @@ impl Observer {
         ReportReader::new(self).snapshot_scope_for_report(scope)
     }
 
+    /// The id and the time of the first event that a timeline shows at or after a time. Both times
+    /// are milliseconds of cluster time.
+    pub fn first_event_from(&self, from_ms: u64) -> Option<(u64, u64)> {
+        self.timeline.first_event_from(from_ms)
+    }
+
     /// The events after the one with this number.
     pub fn events_after(&self, after: u64) -> EventPage {
         self.timeline.events_after(after)

@@ -6,7 +6,7 @@ use kafkarium_view::{BrokerId, ClusterView, SimulationInfo};
 
 fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
     let mut view = ClusterView { at_ms, ..ClusterView::default() };
-    view.host.world = Some(SimulationInfo { seed: 7, branch: 1, steps: 0, is_past: false });
+    view.host.world = Some(SimulationInfo { seed: 7, branch: 1, ..SimulationInfo::default() });
     view.health.no_topics = true;
     view.timeline.events = events
         .iter()

@@ -203,7 +203,6 @@ fn on_cluster_switched(model: &mut Model) {
     model.last_event = None;
     model.past = None;
     model.marks.clear();
-    model.rewound_from.clear();
 }
 
 /// Pastes text where the user types, up to the length that can be typed.

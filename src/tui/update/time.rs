@@ -29,6 +29,10 @@ const SETTLE_MS: u64 = 250;
 const REWIND_TO_END: &str = "rewind --end";
 /// The hint in each message about the past.
 const RETURN_HINT: &str = "End returns to the present.";
+/// The speed of real time, in thousandths.
+pub(crate) const NORMAL_SPEED: u32 = 1_000;
+/// The speeds at which a recording plays, in thousandths.
+const PLAYBACK_SPEEDS: [u32; 7] = [100, 200, 500, 1_000, 2_000, 5_000, 10_000];
 /// Live speeds, in thousandths; only the simulator has slower ones.
 const SPEEDS: [u32; 4] = [100, 200, 500, 1_000];
 /// The speeds of a simulated cluster, in thousandths.
@@ -65,19 +69,26 @@ pub(crate) fn step_back(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Goes a second back.
+/// Goes a second back, or to the previous recorded view if that is older.
 pub(crate) fn seek_second_back(model: &mut Model) -> Vec<Cmd> {
     if !model.view.host.can.recall {
         return vec![Cmd::Submit("rewind 1s".to_owned())];
     }
-    seek_to(model, shown_time_ms(model).saturating_sub(SECOND_MS));
+
+    let then_ms = shown_time_ms(model).saturating_sub(SECOND_MS);
+    match model.view.recorded.unwrap_or_default().previous_ms {
+        Some(_) if then_ms < model.view.at_ms => seek_to(model, then_ms),
+        Some(previous_ms) => seek_to(model, previous_ms),
+        None => toast_nothing_older(model),
+    }
     Vec::new()
 }
 
-/// Goes a second on.
+/// Goes a second on, or to the next recorded view if that is later.
 pub(crate) fn seek_second_forward(model: &mut Model) -> Vec<Cmd> {
     let then_ms = shown_time_ms(model) + SECOND_MS;
-    seek_forward(model, Some(then_ms), "run 1s")
+    let next_ms = model.view.recorded.and_then(|recorded| recorded.next_ms);
+    seek_forward(model, next_ms.map(|next_ms| next_ms.max(then_ms)), "run 1s")
 }
 
 /// Shows a later time of the recording, up to the present. A simulated cluster gets a command.
@@ -96,20 +107,37 @@ pub(crate) fn start_new_branch(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("branch".to_owned())]
 }
 
+/// The speed that `-` and `=` change, in thousandths: in a recorded past that of the playback, and
+/// else that of the cluster.
+pub(crate) fn chosen_speed_permille(model: &Model) -> u32 {
+    match model.past {
+        Some(past) => past.speed_permille,
+        None => match model.view.clock {
+            ViewTimeMode::Live { speed_permille } => speed_permille,
+            _ => NORMAL_SPEED,
+        },
+    }
+}
+
 /// Changes to the next speed.
 pub(crate) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
-    let now = match model.view.clock {
-        ViewTimeMode::Live { speed_permille } => speed_permille,
-        _ => 1_000,
+    let now = chosen_speed_permille(model);
+    let speeds: &[u32] = match (model.past, model.view.host.world) {
+        (Some(_), _) => &PLAYBACK_SPEEDS,
+        (None, Some(_)) => &SIM_SPEEDS,
+        (None, None) => &SPEEDS,
     };
-    let speeds: &[u32] = if model.view.host.world.is_some() { &SIM_SPEEDS } else { &SPEEDS };
     let next = match is_faster {
         true => speeds.iter().find(|speed| **speed > now),
         false => speeds.iter().rev().find(|speed| **speed < now),
     };
-    next.map(|&permille| Cmd::Submit(format!("speed {}", SpeedFactor { permille })))
-        .into_iter()
-        .collect()
+    let Some(&permille) = next else { return Vec::new() };
+
+    if let Some(past) = &mut model.past {
+        past.speed_permille = permille;
+        return Vec::new();
+    }
+    vec![Cmd::Submit(format!("speed {}", SpeedFactor { permille }))]
 }
 
 /// Selects the next or previous event, and shows its time if possible.
@@ -161,25 +189,20 @@ pub(crate) fn cycle_timeline_span(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Rewinds a simulated cluster to the previous event, or forward to where it was rewound from: it
-/// does not know later events.
+/// Takes a simulated cluster to just after the previous or the next event, because events have whole
+/// milliseconds. The latest moment follows the last event.
 fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
-    let now_ms = model.view.at_ms;
-    let is_past = model.view.is_past();
-    if !is_past {
-        model.rewound_from.clear();
-    }
-
     if is_forward {
-        model.rewound_from.retain(|at_ms| *at_ms > now_ms);
-        return match model.rewound_from.pop() {
-            Some(at_ms) => rewind(at_ms),
-            None if is_past => vec![Cmd::Submit(REWIND_TO_END.to_owned())],
+        let next = model.view.host.world.and_then(|world| world.next_event);
+        model.cluster.event = next.map(|(event, _)| event);
+        return match next {
+            Some((_, at_ms)) => rewind(at_ms + 1),
+            None if model.view.is_past() => vec![Cmd::Submit(REWIND_TO_END.to_owned())],
             None => Vec::new(),
         };
     }
 
-    // Just after the event: events have whole milliseconds.
+    let now_ms = model.view.at_ms;
     let before = model.view.timeline.events.iter().rev().find(|event| event.at_ms + 1 < now_ms);
     let Some((event, at_ms)) = before.map(|event| (event.id, event.at_ms + 1)) else {
         let how = "Z shows more of the past, and [ goes a second back.".to_owned();
@@ -192,7 +215,6 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
         return Vec::new();
     };
 
-    model.rewound_from.push(now_ms);
     model.cluster.event = Some(event);
     rewind(at_ms)
 }
@@ -257,7 +279,8 @@ pub(crate) fn seek_to(model: &mut Model, at_ms: u64) {
     // The axis does not move while the time is on it.
     let window_ms = model.cluster.window_ms;
     let end_ms = if at_ms + window_ms <= end_ms { at_ms + window_ms / 2 } else { end_ms };
-    model.past = Some(PlaybackPosition { at_ms, end_ms, played_at_ms: None });
+    let speed_permille = model.past.map_or(NORMAL_SPEED, |past| past.speed_permille);
+    model.past = Some(PlaybackPosition { at_ms, end_ms, played_at_ms: None, speed_permille });
     model.pending_confirm = None;
     model.pending_change = None;
 }
@@ -298,7 +321,9 @@ pub(super) fn on_tick(model: &mut Model) {
     if passed_ms == 0 {
         return;
     }
-    seek_forward_to(model, Some(past.at_ms + passed_ms));
+
+    let played_ms = passed_ms * u64::from(past.speed_permille) / u64::from(NORMAL_SPEED);
+    seek_forward_to(model, Some(past.at_ms + played_ms));
     if let Some(past) = &mut model.past {
         past.played_at_ms = Some(since_ms + passed_ms);
     }

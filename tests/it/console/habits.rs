@@ -137,7 +137,7 @@ fn a_theme_applies_in_sixteen_colours_and_reports_if_it_is_active_already() {
 fn where_there_is_no_address_the_clipboard_is_left_alone() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 80, 24);
     patch_view(&mut console, |view| {
-        let world = Some(SimulationInfo { seed: 1, branch: 1, steps: 0, is_past: false });
+        let world = Some(SimulationInfo { seed: 1, branch: 1, ..SimulationInfo::default() });
         view.host =
             ClusterHostView { bootstrap_servers: String::new(), world, ..view.host.clone() };
     });

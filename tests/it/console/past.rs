@@ -2,12 +2,12 @@
 //! like then, and what cannot be done.
 
 use crate::support::console::FakeConsole;
-use crate::support::console::assert_shows;
 use crate::support::console::fake::{NOW_MS, Scenario};
+use crate::support::console::{assert_shows, patch_view};
 use kafkarium_command::DisplayRecord;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::Msg;
-use kafkarium_view::{TailUpdate, ViewTimeMode};
+use kafkarium_view::{NetworkMessagesView, TailUpdate, ViewTimeMode};
 
 /// A failover that is recorded.
 fn console(columns: u16, rows: u16) -> FakeConsole {
@@ -107,8 +107,6 @@ fn changes_in_the_past_are_rejected_with_a_message() {
         "D",
         "x",
         "c",
-        "-",
-        "=",
         "5e",
         "7X",
         "7W",
@@ -164,6 +162,45 @@ fn space_plays_what_was_recorded_up_to_the_present() {
     assert!(console.cluster.submitted.is_empty() && !console.cluster.paused);
     console.keys(" ");
     assert_eq!(console.cluster.submitted, ["pause"], "the present stands still as it always did");
+}
+
+#[test]
+fn the_speed_keys_change_the_playback_and_not_the_cluster() {
+    let mut console = console(80, 24);
+    console.keys("[[[[[--= ");
+    console.send(Msg::Tick(2_000));
+    console.refresh();
+
+    assert_shows(&console.text(), &["REWOUND T−4.0 s ×0.5", "- = speed"]);
+    assert!(console.cluster.submitted.is_empty());
+}
+
+#[test]
+fn a_second_back_or_on_reaches_another_view_where_few_are_recorded() {
+    let shown_ms = NOW_MS - 6_200;
+    for (key, expected_ms) in [('[', shown_ms - 2_500), (']', shown_ms + 2_500)] {
+        let mut console = console(80, 24);
+        console.keys("[[[[[");
+        patch_view(&mut console, |view| {
+            view.at_ms = shown_ms;
+            let recorded = view.recorded.as_mut().expect("a recording");
+            recorded.previous_ms = Some(shown_ms - 2_500);
+            recorded.next_ms = Some(shown_ms + 2_500);
+        });
+
+        console.press(KeyCode::Char(key));
+        assert_eq!(console.model.past.map(|past| past.at_ms), Some(expected_ms), "{key}");
+    }
+}
+
+#[test]
+fn wire_blames_a_filter_only_in_the_present() {
+    for (keys, reason) in [("3", "changes the filter"), ("3[", "Old messages are not kept.")] {
+        let mut console = console(80, 24);
+        console.keys(keys);
+        patch_view(&mut console, |view| view.wire = Some(NetworkMessagesView::default()));
+        assert_shows(&console.text(), &[reason]);
+    }
 }
 
 #[test]

@@ -731,6 +731,7 @@ impl ConsoleBackend for InteractiveSim {
             branch: self.timeline.branch_count() + 1,
             steps: self.timeline.step_count(),
             is_past: self.timeline.is_in_the_past(),
+            next_event: self.timeline.next_observed_event(),
         });
         view.host.http.clone_from(&self.http_url);
         view.lesson = self.lesson_view();

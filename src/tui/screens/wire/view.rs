@@ -142,11 +142,24 @@ pub(super) fn hit_test(
     }
 }
 
+/// Why the screen has no messages to show, unless the reason is a filter.
+fn reason_without_messages(model: &Model, view: &ClusterView) -> Option<&'static str> {
+    let is_empty = view.wire.as_ref().is_none_or(|wire| wire.messages.is_empty());
+    if view.host.is_replay() {
+        Some("Messages are not kept in a recording.")
+    } else if model.past.is_some() && is_empty {
+        Some("Old messages are not kept. End returns to the present.")
+    } else if view.wire.is_none() {
+        Some("The capture of messages is starting.")
+    } else {
+        None
+    }
+}
+
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let body = frame.body;
-    let Some(wire) = &view.wire else {
-        let text = "The capture of messages is starting.";
+    if let Some(text) = reason_without_messages(model, view) {
         pen.draw_text(
             body.x + 2,
             body.y + body.height / 2,
@@ -155,7 +168,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
             pen.theme.fg(ColorRole::Dim),
         );
         return;
-    };
+    }
+    let Some(wire) = &view.wire else { return };
 
     let panes = WireScreenLayout::new(model, view, wire, frame);
     let on_detail = model.wire.is_detail_focused;

@@ -95,6 +95,10 @@ impl SimTimeline {
             return false;
         };
 
+        if !self.is_in_the_past() {
+            self.latest_observer = self.observer.take().map(Arc::from);
+        }
+
         let SimCheckpoint { steps, next_command, run, observer, undo } = &**checkpoint;
         self.steps = *steps;
         self.next_command = *next_command;

@@ -108,6 +108,8 @@ pub struct SimTimeline {
     failed_assertion: Option<(u64, InvariantViolation)>,
     /// The observer's view; `None` without an observer.
     observer: Option<Box<SimObserver>>,
+    /// The observer as it was when the run last left its latest moment. It knows the later events.
+    latest_observer: Option<Arc<SimObserver>>,
     undo: UndoStack,
     /// Copies of the states that a command passes through, while a caller collects them.
     intermediate: Option<intermediate::IntermediateStates>,
@@ -133,6 +135,7 @@ impl SimTimeline {
             violation: None,
             failed_assertion: None,
             observer: None,
+            latest_observer: None,
             undo: UndoStack::default(),
             intermediate: None,
             on_progress: |_| {},
@@ -312,6 +315,20 @@ impl SimTimeline {
     /// Whether the present is before the latest moment of this branch.
     pub fn is_in_the_past(&self) -> bool {
         self.now() < self.latest_time
+    }
+
+    /// The id and the time, in milliseconds, of the next event in the console's timeline. `None`
+    /// unless there is one between now and the latest moment.
+    pub(crate) fn next_observed_event(&self) -> Option<(u64, u64)> {
+        if !self.is_in_the_past() {
+            return None;
+        }
+
+        // The run of a seed stops only at its steps, so it can remain in the millisecond of an event
+        // that it has passed.
+        let from = if self.has_seeded_plan() { self.next_event_at()? } else { self.now() };
+        let event = self.latest_observer.as_ref()?.observer.first_event_from(from.as_millis());
+        event.filter(|(_, at_ms)| *at_ms < self.latest_time.as_millis())
     }
 
     /// The first rule that was broken on this branch.
