@@ -66,6 +66,12 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
                 .filter(|brokers| (1..=9).contains(brokers))
                 .ok_or("a cluster has 1 to 9 brokers: needs: 3 brokers")?;
         }
+        name @ ("brokers" | "broker" | "nodes") => {
+            let count = number(value).unwrap_or(4);
+            return Err(format!(
+                "`{name}` is not a field of the header: write `needs: {count} brokers`"
+            ));
+        }
         other => {
             return Err(format!(
                 "`{other}` is not a field of the header: title, teaches, level, needs, \

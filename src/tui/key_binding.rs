@@ -34,6 +34,8 @@ pub enum KeyBindingRequirement {
     Cluster,
     /// A cluster that may be changed.
     Change,
+    /// A simulated cluster.
+    Simulation,
     /// `HostCapabilities::pause`.
     Pause,
     /// `HostCapabilities::slow`.
@@ -64,6 +66,7 @@ impl KeyBindingRequirement {
             KeyBindingRequirement::Nothing => true,
             KeyBindingRequirement::Cluster => !host.is_replay(),
             KeyBindingRequirement::Change => host.may_change_cluster(),
+            KeyBindingRequirement::Simulation => host.world.is_some(),
             KeyBindingRequirement::Pause => can.pause,
             KeyBindingRequirement::Slow => can.slow,
             KeyBindingRequirement::Step => can.step,

@@ -10,8 +10,8 @@ use kafkarium_tui::model::Model;
 use kafkarium_tui::pen::StyledText;
 use kafkarium_tui::screen::Screen;
 use kafkarium_tui::screens::learn::list::{lesson_summary, section_label};
-use kafkarium_tui::screens::learn::replay_rows;
 use kafkarium_tui::screens::learn::text::{RenderedLesson, UNWRAPPED_WIDTH, choice_letter};
+use kafkarium_tui::screens::learn::{replay_rows, step_position};
 use kafkarium_view::lesson_model::{Lesson, LessonTextSpan, Paragraph, ShownLessonPart};
 use kafkarium_view::{LessonState, LessonView};
 use ratatui::style::{Color, Modifier};
@@ -65,10 +65,10 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
         }));
     }
 
-    let scenes = &lesson.lesson.scenes;
-    let title = match scenes.get(lesson.scene) {
+    let title = match lesson.lesson.scenes.get(lesson.scene) {
         Some(scene) if lesson.incident.is_none() => {
-            format!("{} / {}  {}", lesson.scene + 1, scenes.len(), scene.title)
+            let (step, steps) = step_position(lesson);
+            format!("{step} / {steps}  {}", scene.title)
         }
         _ => lesson.lesson.title.clone(),
     };

@@ -105,7 +105,9 @@ fn global_keys_table(group: HelpSection) -> String {
 /// The effect of a key, with the clusters on which it works.
 fn format_effect(requirement: KeyBindingRequirement, help: &str) -> String {
     let where_it_works = match requirement {
-        KeyBindingRequirement::Step | KeyBindingRequirement::Rewind => " (simulated)",
+        KeyBindingRequirement::Simulation
+        | KeyBindingRequirement::Step
+        | KeyBindingRequirement::Rewind => " (simulated)",
         KeyBindingRequirement::Refresh => " (attached)",
         _ => "",
     };

@@ -139,3 +139,41 @@ fn after_t_the_console_returns_and_any_broker_can_be_selected() {
     let dead = reader.model.view.brokers.iter().filter(|card| card.state.is_dead());
     assert_eq!(Vec::from_iter(dead.map(|card| card.id)), [BrokerId(2)]);
 }
+
+#[test]
+fn a_script_without_headings_shows_each_sentence_with_its_result_and_counts_its_pages() {
+    let source = "We kill it.\n```kafkarium\ntopic create t --assignment 2:3:1\nkill 2\n```\n\
+                  It returns.\n```kafkarium\nstart 2\n```\nThat is all.\n";
+    for is_presenting in [false, true] {
+        let mut reader = open("a.md", source);
+        reader.model.is_presenting = is_presenting;
+
+        let pages = reader.remaining_pages();
+        assert_shows(&pages[0], &["We kill it.", " 1/3"]);
+        assert_shows(&pages[1], &["We kill it.", "✕ dead", " 2/3"]);
+        assert!(!pages[1].contains("It returns."), "{}", pages[1]);
+        assert_shows(&pages[2], &["It returns.", "$ start 2", " 3/3"]);
+    }
+}
+
+#[test]
+fn a_failure_is_on_the_visible_page() {
+    let long = "This sentence is one of many that fill the page. ".repeat(10);
+    let question = "> [!PREDICT] Well?\n> - [x] Yes\n> - [ ] No\n>   It is.\n";
+    let wrong_output = format!("broker list\n----\n{}", "other\n".repeat(20));
+
+    for source in [
+        format!("{long}\n```kafkarium\nkill 2\nexpect alive = 3\n```\n"),
+        format!("{long}\n\n{long}\n```kafkarium\n{wrong_output}```\n"),
+        format!("```kafkarium\nkill 2\n```\n{long}\n\nAll are up (`alive = 3`).\n"),
+        format!("{question}\n```kafkarium\nexpect alive = 2\n```\n"),
+        format!("```kafkarium\n{wrong_output}```\n"),
+    ] {
+        for is_presenting in [false, true] {
+            let mut reader = open("a.md", &source);
+            reader.model.is_presenting = is_presenting;
+            reader.advance_until(|state| matches!(state, LessonState::Broken(_)));
+            assert_shows(&reader.text(), &["The script has failed.", "a.md:"]);
+        }
+    }
+}

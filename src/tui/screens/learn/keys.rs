@@ -2,6 +2,7 @@
 
 use super::page::PageText;
 use super::update::{self, run_if_free_play, run_if_lesson_open};
+use crate::key_binding::KeyBindingRequirement::Simulation;
 use crate::key_binding::{
     KeyBinding, help_only_binding, hint_only_binding, key_binding, label_if, pause_key_hint,
 };
@@ -11,6 +12,7 @@ use crate::keymap::{
 use crate::model::Model;
 use crate::update::actions::{open_consume_form, open_new_topic_form, open_produce_form};
 use crate::update::changes;
+use kafkarium_lessons::next_lesson;
 use kafkarium_view::{LessonState, LessonView};
 
 /// The key bindings of this screen.
@@ -21,21 +23,27 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .in_menu_if(|model| model.view.lesson.is_none()),
     help_only_binding("→ PgDn", "continue"),
     help_only_binding("a b c …", "predict an answer").handled_by_screen(),
-    help_only_binding("← PgUp", "one step back")
-        .with_hint(3, "←", |model| rewind_hint(model, "back")),
-    key_binding("r", "repeat this step", update::replay_step).overriding_global().with_hint(
-        7,
-        "r",
-        |model| if model.learn.incident.is_some() { "" } else { rewind_hint(model, "again") },
+    help_only_binding("← PgUp", "one step back").with_requirement(Simulation).with_hint(
+        3,
+        "←",
+        |model| rewind_hint(model, "back"),
     ),
+    key_binding("r", "repeat this step", update::replay_step)
+        .with_requirement(Simulation)
+        .overriding_global()
+        .with_hint(7, "r", |model| {
+            if model.learn.incident.is_some() { "" } else { rewind_hint(model, "again") }
+        }),
     key_binding("i", "a hint, in an incident", update::show_hint)
         .with_hint(3, "i", |model| incident_hint(model, "hint")),
-    help_only_binding("g", "start again").with_hint(7, "g", |model| {
-        if model.view.host.world.is_some() { incident_hint(model, "start again") } else { "" }
-    }),
+    help_only_binding("g", "start again")
+        .with_requirement(Simulation)
+        .with_hint(7, "g", |model| incident_hint(model, "start again")),
     help_only_binding("1 – 8", "other screens; 9 returns")
         .with_hint(6, "1–8", |model| hint_if_lesson_open(model, |_| "look around")),
-    key_binding("t", "try it yourself", update::toggle_free_play).with_hint(4, "t", free_play_hint),
+    key_binding("t", "try it yourself", update::toggle_free_play)
+        .with_requirement(Simulation)
+        .with_hint(4, "t", free_play_hint),
     key_binding("/", "", update::open_search)
         .with_hint(5, "/", |model| if model.view.lesson.is_some() { "" } else { "search" }),
     help_only_binding("P", "presenter mode, for a class")
@@ -58,15 +66,18 @@ pub(super) const KEYS: &[KeyBinding] = &[
     DELETE_TOPIC.with_unlisted_action(|model| {
         run_if_lesson_open(model, |model| run_if_free_play(model, changes::delete_topic))
     }),
-    help_only_binding("h l", "select a broker, after t")
-        .with_hint(2, "h l", |model| label_if(update::selects_brokers(model), "broker")),
+    help_only_binding("h l", "select a broker, after t").with_requirement(Simulation).with_hint(
+        2,
+        "h l",
+        |model| label_if(update::selects_brokers(model), "broker"),
+    ),
     hint_only_binding("K", 2, |model| {
         label_if(update::selects_brokers(model) && !changes::is_selected_broker_dead(model), "kill")
     }),
     hint_only_binding("R", 2, |model| {
         label_if(update::selects_brokers(model) && changes::is_selected_broker_dead(model), "start")
     }),
-    help_only_binding("K R S O X x", "inject faults, after t"),
+    help_only_binding("K R S O X x", "inject faults, after t").with_requirement(Simulation),
     hint_only_binding("Space", 5, |model| {
         if model.view.host.world.is_some() {
             hint_if_lesson_open(model, |lesson| {
@@ -108,7 +119,9 @@ fn enter_hint(model: &Model) -> &'static str {
     };
 
     match &lesson.state {
-        LessonState::Broken(_) => "",
+        LessonState::Broken(_) => {
+            label_if(PageText::of(model).is_some_and(|page| page.has_next_part()), "more")
+        }
         _ if lesson.is_away => "return",
         LessonState::Asking | LessonState::Finished
             if PageText::of(model).is_some_and(|page| page.has_next_part()) =>
@@ -123,16 +136,20 @@ fn enter_hint(model: &Model) -> &'static str {
         LessonState::Waiting if lesson.incident.is_some() => "replay what happened",
         LessonState::Finished if lesson.incident.is_some() => "next incident",
         LessonState::Asking => "show the answer",
-        LessonState::Running(_) => "hurry",
+        LessonState::Running(_) => label_if(model.view.host.world.is_some(), "hurry"),
+        LessonState::Finished
+            if model.learn.next_title.is_none() && next_lesson(&lesson.lesson.name).is_none() =>
+        {
+            "all lessons"
+        }
         LessonState::Finished => "next lesson",
         LessonState::Waiting => "continue",
     }
 }
 
 fn free_play_hint(model: &Model) -> &'static str {
-    let is_simulated = model.view.host.world.is_some();
     hint_if_lesson_open(model, |lesson| {
-        match (is_simulated && lesson.incident.is_none(), lesson.allows_experiments) {
+        match (lesson.incident.is_none(), lesson.allows_experiments) {
             (false, _) => "",
             (true, true) => "hands off",
             (true, false) => "try it yourself",

@@ -10,6 +10,7 @@ mod page;
 mod picture;
 pub(crate) mod presenter;
 mod state;
+mod steps;
 pub mod text;
 mod update;
 mod view;
@@ -19,6 +20,7 @@ pub use layout::LessonLayout;
 pub use page::{PageText, is_echo};
 pub use picture::{lesson_picture_svg, lesson_scene_options, screen_for_focus};
 pub use state::{LearnScreen, LessonScores};
+pub use steps::step_position;
 pub use view::replay_rows;
 
 pub(crate) use layout::is_presented;

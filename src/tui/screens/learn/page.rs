@@ -1,16 +1,19 @@
 //! The text of a page: what the lesson has shown since its last pause, in parts that fit below the
 //! picture.
 //!
-//! A paragraph directly before a block of commands introduces that block, unless it has a claim,
-//! which is about the present. It stays while the commands run, and above their result if it fits.
-//! An animation shows it only then, so that it never stands under the picture from before.
+//! The introduction of a block (`steps`) stays while the commands run, and above their result if it
+//! fits. An animation shows every introduction only then, also the first one after a heading.
 //!
 //! Invariants: every paragraph and command is in some part. A part ends between paragraphs, unless
-//! one alone is too long. A question stays with its answers.
+//! one alone is too long. A question stays with its answers. A failure is in the first part.
 //!
 //! Not here: the rows of a paragraph or a command (`text`).
 
 use super::layout::{LessonLayout, is_presented};
+use super::steps::{
+    ends_in_deferred_introduction, has_unfinished_line, is_command, is_introduction,
+    is_plain_prose, visible_pages,
+};
 use super::text::{RenderedLesson, repeats_picture};
 use crate::layout::ScreenLayout;
 use crate::model::Model;
@@ -20,10 +23,7 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_enlarged_line, has_large_letters};
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_command::{Command, ConsumeCommand};
-use kafkarium_view::lesson_model::{
-    LessonSceneElement, LessonScriptAction, LessonTextSpan, Paragraph, ParagraphKind,
-    ShownLessonPart,
-};
+use kafkarium_view::lesson_model::{LessonScriptAction, ShownLessonPart};
 use kafkarium_view::{LessonPage, LessonState, LessonView};
 use ratatui::layout::{Position, Rect};
 
@@ -167,30 +167,6 @@ impl PageText {
     }
 }
 
-fn is_command(page: &LessonPage) -> bool {
-    matches!(page.part, ShownLessonPart::Command { .. })
-}
-
-fn is_plain_prose(paragraph: &Paragraph) -> bool {
-    paragraph.kind == ParagraphKind::Prose && paragraph.containers.is_empty() && !paragraph.is_item
-}
-
-/// Whether it is a paragraph that introduces the block of commands after it.
-fn is_introduction(lesson: &LessonView, page: &LessonPage) -> bool {
-    let ShownLessonPart::Text(paragraph) = &page.part else { return false };
-    let has_claim = paragraph.spans.iter().any(|span| matches!(span, LessonTextSpan::Claim(..)));
-
-    let elements =
-        lesson.lesson.scenes.get(lesson.scene).into_iter().flat_map(|scene| &scene.parts);
-    let next = elements
-        .filter(|element| !matches!(element, LessonSceneElement::HiddenCommands(_)))
-        .skip_while(
-            |element| !matches!(element, LessonSceneElement::Text(text) if text == paragraph),
-        )
-        .nth(1);
-    is_plain_prose(paragraph) && !has_claim && matches!(next, Some(LessonSceneElement::Commands(_)))
-}
-
 /// Whether it is a command whose reply only confirms it, or repeats the picture. Records, refusals,
 /// the results of queries and an output that the lesson spells out belong to the text.
 pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
@@ -222,9 +198,7 @@ fn page_start(lesson: &LessonView) -> usize {
     let end = pages.len();
     let text_end = match pages.last() {
         _ if lesson.incident.is_some() => return 0,
-        _ if matches!(lesson.state, LessonState::Running(_)) => {
-            return start_of_run(end, is_command);
-        }
+        _ if has_unfinished_line(lesson) => return start_of_run(end, is_command),
         Some(last) if last.is_revealed => return end - 1,
         Some(LessonPage { part: ShownLessonPart::Question(_), .. }) => end - 1,
         _ => end,
@@ -244,7 +218,7 @@ impl Paginator<'_> {
     /// Divides the present page into as few parts as possible, which are shown one at a time.
     fn parts(&self) -> Vec<Vec<PageRow>> {
         let Paginator { model, lesson, .. } = *self;
-        let (earlier, mut new) = lesson.pages.split_at(page_start(lesson));
+        let (earlier, mut new) = visible_pages(lesson).split_at(page_start(lesson));
         let introduction = earlier.last().filter(|page| is_introduction(lesson, page));
         if let [rest @ .., last] = new
             && model.is_unattended
@@ -258,7 +232,7 @@ impl Paginator<'_> {
         }
 
         // To save a part, the page gives up what its reader has seen or does not need.
-        let needs_introduction = model.is_unattended || new.iter().all(is_command);
+        let needs_introduction = self.is_introduction_new() || new.iter().all(is_command);
         let needs_replies = model.is_unattended || is_presented(model);
         let least = if needs_introduction { introduction } else { None };
         let forms = [
@@ -273,13 +247,26 @@ impl Paginator<'_> {
         divided.into_iter().min_by_key(Vec::len).expect("there are four forms")
     }
 
-    /// While commands run, and after one has failed, they scroll as in a terminal.
+    /// Whether the previous page has not shown the introduction of this one.
+    fn is_introduction_new(&self) -> bool {
+        let earlier = &self.lesson.pages[..page_start(self.lesson)];
+        self.model.is_unattended || ends_in_deferred_introduction(self.lesson, earlier)
+    }
+
+    /// While commands run, and after one has failed, they scroll as in a terminal. A failure, which
+    /// is the last block, displaces the text too.
     fn parts_with_newest_commands(&self, mut blocks: Vec<Vec<PageRow>>) -> Vec<Vec<PageRow>> {
         let is_of_command =
             |block: &Vec<PageRow>| matches!(block.last(), Some(PageRow::Command(_)));
+        let has_failed = matches!(self.lesson.state, LessonState::Broken(_));
+
         let mut height: usize = blocks.iter().map(|block| height_of(block)).sum();
         while height > self.layout.text.height.into() && blocks.len() > 1 {
-            let Some(oldest) = blocks.iter().position(is_of_command) else { break };
+            let oldest = match blocks.iter().position(is_of_command) {
+                Some(command) => command,
+                None if has_failed => 0,
+                None => break,
+            };
             height -= height_of(&blocks.remove(oldest));
         }
         self.divide(blocks)
@@ -304,7 +291,7 @@ impl Paginator<'_> {
         let mut text = RenderedLesson::of_pages(lesson, &pages, &model.theme, layout.text.width);
 
         // The reader knows the introduction, so it steps back behind new text.
-        if introduction.is_some() && !model.is_unattended && !new.iter().all(is_command) {
+        if introduction.is_some() && !self.is_introduction_new() && !new.iter().all(is_command) {
             for (_, style) in text.rows[..text.pages[1]].iter_mut().flatten() {
                 *style = model.theme.fg(ColorRole::Dim);
             }

@@ -8,8 +8,10 @@ use super::captions::slide_captions;
 use super::layout::LessonLayout;
 use super::page::PageText;
 use super::picture::draw_picture;
+use super::steps::step_position;
 use super::text::choice_keys;
 use super::view::{draw_title, step_title};
+use crate::key_binding::label_if;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, width, wrap};
@@ -42,11 +44,13 @@ pub(crate) fn draw_presenter_mode(
     draw_picture(pen, model, view, lesson, page.layout);
     page.draw(pen, model, lesson);
 
-    if lesson.allows_experiments && lesson.incident.is_none() {
+    // A talk on real brokers can begin with a warning about its script.
+    let is_live_start = view.host.world.is_none() && step_position(lesson).0 == 1;
+    if (lesson.allows_experiments || is_live_start) && lesson.incident.is_none() {
         notices::draw(pen, model, frame.message);
     }
     if !model.is_picture_only {
-        draw_key_hints(pen, model, lesson, page.has_next_part(), frame.area);
+        draw_key_hints(pen, model, lesson, &page, frame.area);
     }
 }
 
@@ -127,48 +131,50 @@ fn draw_slide(
     caption.draw(pen, text, theme.fg(ColorRole::Text));
 }
 
-/// The last row: the keys of the presenter.
+/// The last row: those keys of the presenter that have an effect now.
 fn draw_key_hints(
     pen: &mut Pen<'_>,
     model: &Model,
     lesson: &LessonView,
-    has_next_part: bool,
+    page: &PageText,
     area: Rect,
 ) {
     let next = model.learn.next_title.as_ref().map(|title| format!("next: {title}"));
-    let on = match (&lesson.state, &next) {
-        _ if has_next_part => "continue",
+    let course_continues =
+        model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
+    let forward = match (&lesson.state, &next) {
+        // Real brokers cannot be hurried.
+        (LessonState::Running(_), _) => label_if(model.view.host.world.is_some(), "continue"),
+        _ if page.has_next_part() => "continue",
+        (LessonState::Waiting, _) => "continue",
         (LessonState::Asking, _) => "show the answer",
         (LessonState::Finished, Some(next)) => next,
-        _ => "continue",
+        (LessonState::Finished, None) => label_if(course_continues, "continue"),
+        (LessonState::Broken(_), _) => "",
     };
-    let counts = [("0–9", "hands"), (glyphs::ENTER, "next choice"), ("Esc", "all counted")];
-    let letters = choice_keys(model.learn.choice_count(lesson));
-    let question_keys = [
-        (letters.as_str(), "choose"),
-        (glyphs::ENTER, on),
-        ("#", "count hands"),
-        ("←", "back"),
-        ("P", "leave"),
-        ("Ctrl-↑ Ctrl-↓", "size"),
-    ];
-    let others = [
-        (glyphs::ENTER, on),
-        ("←", "back"),
-        ("P", "leave presenter"),
-        ("Ctrl-↑ Ctrl-↓", "bigger, smaller"),
-    ];
-    let has_next_lesson =
-        next.is_some() || model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
-    let shown = match lesson.state {
-        LessonState::Asking if model.learn.votes.choice_being_counted(lesson).is_some() => {
-            &counts[..]
-        }
-        _ if has_next_part => &others[..],
-        LessonState::Asking => &question_keys[..],
-        LessonState::Finished if !has_next_lesson => &others[1..],
-        _ => &others[..],
-    };
+    let back = label_if(lesson.can_go_back || page.part > 0, "back");
 
-    pen.draw_keys(area.x + 1, area.bottom() - 1, area.width - 1, shown);
+    let letters = choice_keys(model.learn.choice_count(lesson));
+    let mut keys = match lesson.state {
+        LessonState::Asking if model.learn.votes.choice_being_counted(lesson).is_some() => {
+            vec![("0–9", "hands"), (glyphs::ENTER, "next choice"), ("Esc", "all counted")]
+        }
+        LessonState::Asking if !page.has_next_part() => vec![
+            (letters.as_str(), "choose"),
+            (glyphs::ENTER, forward),
+            ("#", "count hands"),
+            ("←", back),
+            ("P", "leave"),
+            ("Ctrl-↑ Ctrl-↓", "size"),
+        ],
+        _ => vec![
+            (glyphs::ENTER, forward),
+            ("←", back),
+            ("P", "leave presenter"),
+            ("Ctrl-↑ Ctrl-↓", "bigger, smaller"),
+        ],
+    };
+    keys.retain(|(_, label)| !label.is_empty());
+
+    pen.draw_keys(area.x + 1, area.bottom() - 1, area.width - 1, &keys);
 }

@@ -26,9 +26,9 @@ pub struct LearnScreen {
     pub is_going_back: bool,
     /// The first visible row of an incident's text.
     pub scroll: usize,
-    /// The state of the text at the last view: the step, the number of pages, and whether the
-    /// answer was shown.
-    pub last_text_state: (usize, usize, bool),
+    /// The state of the text at the last view: the step, the number of pages, whether the answer
+    /// was shown, and whether the lesson had failed.
+    pub last_text_state: (usize, usize, bool, bool),
     /// The part that the lesson showed when the selections followed it.
     pub focus: Option<LessonFocus>,
     /// The phase of an incident at the last view.
@@ -90,7 +90,7 @@ impl LearnScreen {
         self.incident = None;
         self.votes = QuizVotes::default();
         self.scroll = 0;
-        self.last_text_state = (0, 0, false);
+        self.last_text_state = (0, 0, false, false);
         self.part = 0;
         self.is_going_back = false;
     }

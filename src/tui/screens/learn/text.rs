@@ -3,6 +3,7 @@
 //! Invariants: a pure function of the lesson, the theme and the width, so that drawing and
 //! scrolling agree on page breaks.
 
+use super::steps::visible_pages;
 use crate::glyphs;
 use crate::pen::{StyledText, split_to_width, styled, width};
 use crate::theme::{ColorRole, Theme};
@@ -61,7 +62,7 @@ impl RenderedLesson {
 
     /// The same with a row for each paragraph, for a front end that wraps text itself.
     pub fn unwrapped(lesson: &LessonView, theme: &Theme) -> RenderedLesson {
-        RenderedLesson::of_pages(lesson, &lesson.pages, theme, UNWRAPPED_WIDTH)
+        RenderedLesson::of_pages(lesson, visible_pages(lesson), theme, UNWRAPPED_WIDTH)
     }
 
     /// The rows of some pages, and of the lesson's state.
@@ -314,10 +315,10 @@ impl RenderedLesson {
             }
             LessonState::Broken(reason) => {
                 self.push_blank_row();
-                self.rows.push(vec![styled(
-                    " The cluster differs ",
-                    theme.badge_style(ColorRole::Dead),
-                )]);
+                self.rows.push(vec![
+                    styled(" The cluster differs ", theme.badge_style(ColorRole::Dead)),
+                    styled(" The script has failed.", theme.bold(ColorRole::Dead)),
+                ]);
                 for line in reason.lines() {
                     self.push_wrapped(
                         styled("", theme.fg(ColorRole::Dead)),

@@ -5,6 +5,7 @@
 
 use super::layout::{LessonLayout, is_presented};
 use super::page::PageText;
+use super::steps::step_position;
 use super::text::RenderedLesson;
 use super::{LearnScreen, list, picture};
 use crate::headline::sentence::HeadlineSeverity;
@@ -297,8 +298,7 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
         return vec![cmd];
     }
 
-    let step = lesson.scene + 1;
-    let steps = lesson.lesson.scenes.len();
+    let (step, steps) = step_position(lesson);
     let (title, position) = match lesson.incident {
         Some(_) => ("Leave the incident?", "It is not solved yet".to_owned()),
         None => ("Leave the lesson?", format!("You are at step {step} of {steps}")),
@@ -399,7 +399,8 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     }
 
     let revealed = lesson.pages.last().is_some_and(|page| page.is_revealed);
-    let now = (lesson.scene, lesson.pages.len(), revealed);
+    let has_failed = matches!(lesson.state, LessonState::Broken(_));
+    let now = (lesson.scene, lesson.pages.len(), revealed, has_failed);
     let before = std::mem::replace(&mut model.learn.last_text_state, now);
     if before == now && phase_before == lesson.incident {
         return;
@@ -410,7 +411,7 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     let is_addition = phase_before.is_some() && before.0 == now.0;
     let is_going_back = std::mem::take(&mut model.learn.is_going_back);
     let shows_end = is_addition || is_going_back || lesson.lesson.prose().next().is_none();
-    model.learn.part = if shows_end { usize::MAX } else { 0 };
+    model.learn.part = if shows_end && !has_failed { usize::MAX } else { 0 };
     model.learn.scroll = 0;
     if is_addition {
         scroll(model, lesson, true, usize::MAX);

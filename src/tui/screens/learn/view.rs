@@ -13,6 +13,7 @@
 
 use super::layout::LessonLayout;
 use super::page::PageText;
+use super::steps::step_position;
 use super::text::{self, RenderedLesson};
 use super::{activity, list, picture, update};
 use crate::layout::{ScreenLayout, WidthBreakpoint};
@@ -24,7 +25,10 @@ use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::panel::Panel;
 use crate::widgets::styled_text::StyledLine;
 use crate::{attached, glyphs};
-use kafkarium_view::{ClusterView, ExplanationSubject, LessonState, LessonView, ViewTimeMode};
+use kafkarium_faults::{CLIENTS, FaultKind};
+use kafkarium_view::{
+    BrokerId, BrokerState, ClusterView, ExplanationSubject, LessonState, LessonView, ViewTimeMode,
+};
 use ratatui::layout::Rect;
 
 /// The width of the bar that shows the progress in a lesson.
@@ -178,8 +182,10 @@ fn cluster_pieces(
 ) -> Vec<StyledText<'static>> {
     let mut pieces = attached::access_mode_badge(view, theme, frame);
     if view.host.world.is_none() && view.host.attached.is_none() {
-        let address = view.host.bootstrap_servers.split(',').next().unwrap_or_default();
-        pieces.push(styled(format!("{address}  "), theme.fg(ColorRole::Client)));
+        pieces.push(match reachable_address(view) {
+            Some(address) => styled(format!("{address}  "), theme.fg(ColorRole::Client)),
+            None => styled("no broker answers  ", theme.fg(ColorRole::Dead)),
+        });
     }
 
     let should_run = matches!(lesson.state, LessonState::Running(_)) || view.host.world.is_none();
@@ -187,6 +193,27 @@ fn cluster_pieces(
         pieces.push(styled(format!("{} paused  ", glyphs::HALTED), theme.bold(ColorRole::Lag)));
     }
     pieces
+}
+
+/// The address of the first broker that answers clients. A fenced broker comes last, because its
+/// metadata can be old.
+fn reachable_address(view: &ClusterView) -> Option<&str> {
+    let card = view
+        .brokers
+        .iter()
+        .filter(|card| card.state.is_responsive() && !is_cut_off_from_clients(view, card.id))
+        .min_by_key(|card| card.state != BrokerState::Running)?;
+
+    let port = format!(":{}", card.port);
+    view.host.bootstrap_servers.split(',').find(|address| address.ends_with(&port))
+}
+
+fn is_cut_off_from_clients(view: &ClusterView, broker: BrokerId) -> bool {
+    view.faults
+        .iter()
+        .filter(|fault| matches!(fault.kind, FaultKind::LinkCut | FaultKind::LinkHold))
+        .flat_map(|fault| &fault.links)
+        .any(|link| *link == (broker, CLIENTS) || *link == (CLIENTS, broker))
 }
 
 /// `━━━━──── 4/8`, and the score while an answer is shown.
@@ -199,12 +226,13 @@ fn progress_pieces(theme: &Theme, lesson: &LessonView) -> Vec<StyledText<'static
         pieces.push(styled(format!("{right} of {answered} right  "), dim));
     }
 
+    let (step, steps) = step_position(lesson);
     let (played, all) = lesson.progress;
     let done = (PROGRESS_CELLS * played / all.max(1)).min(PROGRESS_CELLS);
     pieces.extend([
         styled("━".repeat(done), theme.fg(ColorRole::Focus)),
         styled("─".repeat(PROGRESS_CELLS - done), theme.fg(ColorRole::Faint)),
-        styled(format!(" {}/{}", lesson.scene + 1, lesson.lesson.scenes.len()), dim),
+        styled(format!(" {step}/{steps}"), dim),
     ]);
     pieces
 }
