@@ -9,6 +9,7 @@ pub(crate) mod mutant_search;
 pub(crate) mod open_target;
 pub(crate) mod play;
 pub(crate) mod play_attached;
+pub(crate) mod play_live;
 pub(crate) mod play_recorder;
 pub(crate) mod replay;
 pub(crate) mod sim;

@@ -9,7 +9,7 @@ use super::lesson_output::{check_lesson, format_check_progress, play_to_end, pri
 use super::lesson_source::find_lesson;
 use super::play_attached::AttachedLessonCluster;
 use super::play_recorder::{self, LessonRecorder};
-use super::{incident, sim_progress};
+use super::{incident, play_live, sim_progress};
 use crate::cli::common::console::ConsoleArgs;
 use crate::cli::common::input::read_text_file;
 use crate::cli::common::output;
@@ -24,9 +24,7 @@ use kafkarium_attached::NodeCommand;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_config::data_dir::DataDir;
-use kafkarium_config::options::{
-    ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions,
-};
+use kafkarium_config::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
 use kafkarium_lessons::course::{COURSES, Course};
 use kafkarium_lessons::lessons_and_incidents;
 use kafkarium_live::{LiveBackend, LiveCluster};
@@ -41,8 +39,9 @@ use kafkarium_sim::run::timeline::SimTimeline;
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::FileSizeLimit;
 use kafkarium_tui::terminal::formats;
-use kafkarium_tui::terminal::run::{self, ConsoleExitReason, ConsoleOptions};
+use kafkarium_tui::terminal::run::{self, ConsoleExitReason, ConsoleOptions, StartMessage};
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -141,6 +140,13 @@ impl PlayLessonArgs {
             .collect::<Result<Vec<Lesson>, CliError>>()?;
         self.validate_http()?;
         self.validate_options(&lessons)?;
+        if self.live {
+            let has_reader = !self.check && std::io::stdin().is_terminal();
+            for name in &self.lessons {
+                play_live::check_playable(name, has_reader)?;
+            }
+            output::print_warnings(lessons.iter().flat_map(play_live::script_warnings));
+        }
         if self.cluster.is_named() && !self.attached {
             output::print_notice(
                 "kafkarium: the lesson has a cluster of its own: --attached plays it on the named one",
@@ -376,12 +382,7 @@ impl PlayLessonArgs {
             timing: lesson.timing,
             first_port: self.port.unwrap_or(0),
             data_location: DataDirLocation::Ephemeral,
-            // Faults of disks need a journal.
-            durability: if lesson.incident.is_some() {
-                Durability::Process
-            } else {
-                Durability::Memory
-            },
+            durability: play_live::required_durability(lesson),
             demo_load: false,
             settings: lesson.settings.clone(),
             listeners: lesson
@@ -531,6 +532,12 @@ impl PlayLessonArgs {
         let listener = self.http.bind()?;
 
         if self.live {
+            // The console hides the warnings that were printed.
+            let warning = play_live::script_warnings(&lesson).into_iter().next();
+            let title = "The script has a warning".to_owned();
+            let start_message = warning.map(|text| StartMessage { title, text, stays: true });
+            let console = ConsoleOptions { start_message, ..console };
+
             let hosted = self.start_cluster(&lesson)?;
             let cluster = hosted.cluster.as_ref().expect("a live cluster");
             let _http =

@@ -5,6 +5,7 @@ mod completion;
 mod export_line;
 mod files;
 mod habits;
+mod live_lessons;
 mod mistakes;
 mod node_command;
 mod node_command_exits;

@@ -1,0 +1,64 @@
+//! `play --live`: which lessons it refuses, its warnings, its disks and its page.
+
+use crate::support::cli::{home, run};
+use crate::support::terminal::PtyTerminal;
+use crate::support::{assert_contains, free_ports, kafkarium_command};
+use kafkarium::cli::exit::ExitStatus;
+
+/// Plays a file on real brokers. It has the name of a built-in lesson that is refused.
+fn play_file(source: &str) -> (ExitStatus, String, String) {
+    let home = home();
+    let file = home.path().join("leader-epochs.md");
+    std::fs::write(&file, source).expect("a file");
+    run(home.path(), &["play", "--live", "--timing=tolerant", &file.to_string_lossy()])
+}
+
+#[test]
+fn a_lesson_that_needs_the_simulator_is_refused_before_any_lesson_starts() {
+    let (exit, out, err) = run(home().path(), &["play", "--live", "cannot-connect", "hot-key"]);
+    assert_eq!((exit, out.as_str()), (ExitStatus::Usage, ""), "{err}");
+    assert_contains(&err, "exact offsets");
+    assert_contains(&err, "`kafkarium play hot-key`");
+}
+
+#[test]
+fn a_file_is_played_with_a_warning_for_each_command_of_the_simulator() {
+    let (_, out, err) =
+        play_file("```kafkarium\nrun 1ms\ntopic create t\nplant none\nelect align\n```\n");
+    assert_contains(&out, "t is created");
+    assert_contains(&err, ".md:4: only the simulator has `plant none`");
+    assert_eq!(err.matches("only the simulator has").count(), 2, "{err}");
+}
+
+#[test]
+fn a_script_with_a_disk_fault_gets_disks() {
+    let (exit, out, err) = play_file("```kafkarium\ndisk slow 2 20ms\nheal\n```\n");
+    assert_eq!(exit, ExitStatus::Done, "{out}{err}");
+}
+
+#[test]
+fn the_error_for_a_number_of_brokers_names_the_field() {
+    let (_, _, err) = play_file("---\nbrokers: 5\n---\n```kafkarium\nkill 5\n```\n");
+    assert_contains(&err, "write `needs: 5 brokers`");
+}
+
+#[test]
+fn the_page_has_the_address_of_a_broker_that_answers_and_no_key_for_going_back() {
+    let home = home();
+    let file = home.path().join("talk.md");
+    let source = "It dies.\n```kafkarium\nkill 1\nlink cut 2 clients\n```\nIt is dead.\n";
+    std::fs::write(&file, source).expect("a file");
+
+    let port = free_ports(3);
+    let mut command = kafkarium_command(home.path());
+    command.args(["play", "--live", "--present", "--timing=tolerant", "--port"]);
+    command.arg(port.to_string()).arg(file);
+    let mut terminal = PtyTerminal::start(command, 80, 24);
+    terminal.wait_for_text(&format!("127.0.0.1:{port}"));
+    terminal.wait_for_text("It dies.");
+
+    terminal.keys("\r");
+    terminal.wait_for_text("It is dead.");
+    terminal.wait_for_text(&format!("127.0.0.1:{}", port + 2));
+    assert!(!terminal.text().contains("← back"), "{}", terminal.text());
+}
