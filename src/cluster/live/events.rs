@@ -11,7 +11,7 @@
 
 use crate::history::EVENTS_MAX;
 use crate::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveCluster};
-use kafkarium_base::format::format_bytes;
+use kafkarium_base::format::{capitalize, format_bytes, format_duration};
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::event_json::name_and_fields;
 use kafkarium_engine::observe::EventKind;
@@ -122,7 +122,8 @@ fn broker_event_json<'n>(
 }
 
 /// The line of an event of the host itself. `event` is always `host`, and `fact` is the name.
-/// `what` has all in one string, for programs from before there were fields.
+/// `sentence` is for people. `what` has all in one string, for programs from before there were
+/// fields.
 pub fn host_event_json(
     id: CausalEventId,
     cause: Option<CausalEventId>,
@@ -131,7 +132,8 @@ pub fn host_event_json(
 ) -> Value {
     let (name, fields) = host_event_name_and_fields(event);
     let mut line = json!({
-        "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id), "what": legacy_what_field(event),
+        "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id),
+        "sentence": describe_host_event(event), "what": legacy_what_field(event),
     });
 
     if let Some(cause) = cause {
@@ -196,6 +198,46 @@ fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value)
         HostHistoryEvent::Warning { text } => ("warning", json!({"text": text})),
         HostHistoryEvent::Note { text } => ("note", json!({"text": text})),
     }
+}
+
+/// The field `sentence`. Its wording may change.
+fn describe_host_event(event: &HostHistoryEvent) -> String {
+    let text = match event {
+        HostHistoryEvent::BrokerStarting { broker } => format!("broker {broker} is starting"),
+        HostHistoryEvent::BrokerRunning { broker } => format!("broker {broker} is running"),
+        HostHistoryEvent::BrokerStopping { broker } => format!("broker {broker} is shutting down"),
+        HostHistoryEvent::BrokerEnded { broker, reason } => match reason {
+            BrokerExitReason::Stopped => format!("broker {broker} has stopped"),
+            BrokerExitReason::Killed => format!("broker {broker} was killed"),
+            BrokerExitReason::PowerLost => format!("broker {broker} has lost its power"),
+            BrokerExitReason::Crashed { message } => format!("broker {broker} crashed: {message}"),
+        },
+        HostHistoryEvent::Suspended { broker } => format!("broker {broker} is suspended"),
+        HostHistoryEvent::Resumed { broker } => format!("broker {broker} has resumed"),
+
+        HostHistoryEvent::Wiped { broker } => format!("broker {broker} has a new, empty disk"),
+        HostHistoryEvent::DiskFull { .. }
+        | HostHistoryEvent::DiskHasSpace { .. }
+        | HostHistoryEvent::Warning { .. } => format_host_notice(event).unwrap_or_default(),
+        HostHistoryEvent::FaultBegan { text, .. } => format!("a fault has begun: {text}"),
+        HostHistoryEvent::FaultEnded { text, .. } => format!("a fault has ended: {text}"),
+
+        HostHistoryEvent::MachineStalled { by } => {
+            let by_ms = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
+            format!("the machine has stalled for {}", format_duration(by_ms))
+        }
+        HostHistoryEvent::Paused { is_paused: true } => "the cluster is paused".to_owned(),
+        HostHistoryEvent::Paused { is_paused: false } => "the cluster runs again".to_owned(),
+        HostHistoryEvent::Speed { permille } => {
+            format!("time runs at {} times its real speed", f64::from(*permille) / 1_000.0)
+        }
+        HostHistoryEvent::ClientRefused { peer, reason } => {
+            format!("the client at {peer} was disconnected: {reason}")
+        }
+        HostHistoryEvent::Note { text } => format!("note: {text}"),
+    };
+
+    format!("{}.", capitalize(text.trim_end_matches('.')))
 }
 
 /// The field `what`. It has the form of Rust's debug output, with names that do not change.
@@ -428,7 +470,7 @@ mod tests {
         );
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
-            "what": "BrokerStarting { broker: BrokerId(1) }",
+            "sentence": "Broker 1 is starting.", "what": "BrokerStarting { broker: BrokerId(1) }",
         });
         assert_eq!(line, expected);
         let reason = BrokerExitReason::Crashed { message: "no space".to_owned() };

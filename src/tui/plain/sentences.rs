@@ -139,6 +139,10 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
         return line + ".";
     }
 
+    if card.replicas == 0 {
+        return line + ", has no replicas.";
+    }
+
     let leads = format_count(u64::from(card.leaders));
     let of = pluralize(u64::from(card.replicas), "replica");
     let _ = write!(line, ", leads {leads} of its {of}.");

@@ -22,7 +22,7 @@ fn the_events_of_faults_keep_their_json() {
         let mut json = host_event_json(event.id, event.cause, event.at, kind);
         json.as_object_mut()
             .expect("an object")
-            .retain(|field, _| field != "id" && field != "at_ms");
+            .retain(|field, _| !["id", "at_ms", "sentence"].contains(&field.as_str()));
         if json["fact"] == "fault_began" || json["fact"] == "fault_ended" {
             events.push(json);
         }
