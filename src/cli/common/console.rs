@@ -9,7 +9,8 @@ use kafkarium_player::fill_in_outputs;
 use kafkarium_text::escape;
 use kafkarium_tui::terminal::formats::{self, AsciicastVersion};
 use kafkarium_tui::terminal::run::ConsoleOptions;
-use kafkarium_tui::terminal::{scores, session};
+use kafkarium_tui::terminal::scores;
+use kafkarium_tui::terminal::session::{self, PlainInputEvent, PlainModeInput};
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::ConsoleBackend;
 use std::io::{BufReader, BufWriter, IsTerminal, Read};
@@ -78,6 +79,17 @@ impl ConsoleArgs {
         shutdown: &Arc<AtomicBool>,
         is_paused: bool,
     ) -> CliResult {
+        self.run_line_mode_with(backend, shutdown, is_paused, &|_| {})
+    }
+
+    /// The same for a cluster that has to react to the progress of the input.
+    pub(crate) fn run_line_mode_with(
+        &self,
+        backend: &mut impl ConsoleBackend,
+        shutdown: &Arc<AtomicBool>,
+        is_paused: bool,
+        on_event: &dyn Fn(PlainInputEvent),
+    ) -> CliResult {
         let out = BufWriter::new(BackgroundOutputWriter::spawn(
             escape::sanitized_stdout(),
             Arc::clone(shutdown),
@@ -99,15 +111,14 @@ impl ConsoleArgs {
             Box::new(std::io::stdin())
         };
 
-        let lines = first.chain(BufReader::new(BomDecodingReader::new(input)));
+        let reader = first.chain(BufReader::new(BomDecodingReader::new(input)));
         let ended = session::run_plain_mode(
             backend,
-            lines,
+            PlainModeInput { reader, is_interactive, on_event },
             out,
             record,
             fill_in_outputs,
             shutdown,
-            is_interactive,
         );
         has_ended.store(true, Ordering::Release);
         let has_failed = ended.map_err(|error| match error.kind() {

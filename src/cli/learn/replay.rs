@@ -14,12 +14,15 @@ use crate::cli::exit::{CliError, CliResult};
 use crate::cli::hosting::hosted::bind_control_socket;
 use crate::cli::hosting::http::HttpListener;
 use clap::{Args, ValueEnum};
+use kafkarium_command::quote_word;
 use kafkarium_player::{LessonBackend, RunLinkReplay};
 use kafkarium_sim::backend::SimConsoleBackend;
 use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
 use kafkarium_sim::run::{SimOptions, SimRun};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
+use kafkarium_tui::terminal::session::PlainInputEvent;
 use std::hash::{BuildHasher, Hasher, RandomState};
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 /// The limit for random seeds, which people read out and type again.
@@ -85,7 +88,11 @@ impl SimReplayArgs {
             (None, path) => {
                 let path = path.as_ref().expect("clap requires a seed or a plan");
                 let file = read_fault_plan(path)?;
-                (file.options, Some(file.plan), format!("--plan {}", path.display()))
+                (
+                    file.options,
+                    Some(file.plan),
+                    format!("--plan {}", quote_word(&path.to_string_lossy())),
+                )
             }
         };
 
@@ -181,7 +188,18 @@ pub(crate) fn run_sim_console(
     let is_paused = sim.time_to_next_event().is_none();
     sim.shows_long_runs = !console.is_line_mode();
 
-    let mut backend = SimConsoleBackend::open(sim)?;
+    // The speed of a pipe must not decide at which moment its commands run.
+    let mut backend = SimConsoleBackend::open_with_held_clock(sim)?;
+    let clock = backend.clock_handle();
+    if std::io::stdin().is_terminal() {
+        clock.release();
+    }
+    let on_input = |event| {
+        if event == PlainInputEvent::Idle {
+            clock.release();
+        }
+    };
+
     let _control = socket.map(|path| bind_control_socket(path, backend.api())).transpose()?;
     let http = http.map(|listener| listener.serve_without_tls(backend.api())).transpose()?;
     if console.is_line_mode()
@@ -192,7 +210,7 @@ pub(crate) fn run_sim_console(
 
     let panic_slot = backend.panic_handle();
     let result = match shutdown {
-        Some(shutdown) => console.run_line_mode(&mut backend, &shutdown, is_paused),
+        Some(shutdown) => console.run_line_mode_with(&mut backend, &shutdown, is_paused, &on_input),
         None => {
             let options = ConsoleOptions { screen_name, ..console.options() };
             run::run_console(LessonBackend::new(backend), options)

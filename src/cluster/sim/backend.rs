@@ -34,8 +34,8 @@ const MAX_CATCH_UP: Duration = Duration::from_millis(200);
 const PANICKED_ERROR: &str = "the simulated run panicked: leave the console, and kafkarium prints \
                               the command that repeats the run";
 /// The reply to a request for a recording.
-const NO_RECORDING_ERROR: &str =
-    "a simulated world needs no recording: `kafkarium replay SEED` shows it again";
+const NO_RECORDING_ERROR: &str = "a simulated cluster has no recording: `save NAME` writes your \
+                                  commands as a script that plays them again";
 /// The longest wait while time is paused.
 const PAUSED_SLEEP: Duration = Duration::from_secs(1);
 
@@ -43,6 +43,8 @@ struct SharedSim {
     sim: Mutex<InteractiveSim>,
     woken: Condvar,
     is_stopped: AtomicBool,
+    /// Whether real time is ignored. Unlike in a pause, commands take the time that they need.
+    is_clock_held: AtomicBool,
     panic_message: Mutex<Option<String>>,
 }
 
@@ -66,6 +68,10 @@ impl SharedSim {
                 None
             }
         }
+    }
+
+    fn release_clock(&self) {
+        self.is_clock_held.store(false, Ordering::Relaxed);
     }
 
     fn has_panicked(&self) -> bool {
@@ -93,6 +99,16 @@ impl SimPanicHandle {
     }
 }
 
+/// Starts the clock of [`SimConsoleBackend::open_with_held_clock`].
+pub struct SimClockHandle(Arc<SharedSim>);
+
+impl SimClockHandle {
+    /// Lets virtual time follow real time from now on, unless the cluster is paused.
+    pub fn release(&self) {
+        self.0.release_clock();
+    }
+}
+
 /// The console's backend for a simulated cluster, with the thread that advances its time.
 pub struct SimConsoleBackend {
     shared: Arc<SharedSim>,
@@ -105,10 +121,22 @@ impl SimConsoleBackend {
     /// # Errors
     /// If the thread cannot be started.
     pub fn open(sim: InteractiveSim) -> std::io::Result<SimConsoleBackend> {
+        let backend = SimConsoleBackend::open_with_held_clock(sim)?;
+        backend.shared.release_clock();
+        Ok(backend)
+    }
+
+    /// The same, but only commands advance time until [`SimClockHandle::release`], or until another
+    /// program sends a request through [`SimConsoleBackend::api`].
+    ///
+    /// # Errors
+    /// If the thread cannot be started.
+    pub fn open_with_held_clock(sim: InteractiveSim) -> std::io::Result<SimConsoleBackend> {
         let shared = Arc::new(SharedSim {
             sim: Mutex::new(sim),
             woken: Condvar::new(),
             is_stopped: AtomicBool::new(false),
+            is_clock_held: AtomicBool::new(true),
             panic_message: Mutex::new(None),
         });
         let thread_shared = Arc::clone(&shared);
@@ -123,6 +151,11 @@ impl SimConsoleBackend {
         Arc::new(SimClusterApi(Arc::clone(&self.shared)))
     }
 
+    /// Access to a clock that is held.
+    pub fn clock_handle(&self) -> SimClockHandle {
+        SimClockHandle(Arc::clone(&self.shared))
+    }
+
     /// Reports later whether the run panicked.
     pub fn panic_handle(&self) -> SimPanicHandle {
         SimPanicHandle(Arc::clone(&self.shared))
@@ -134,6 +167,7 @@ struct SimClusterApi(Arc<SharedSim>);
 impl ClusterApi for SimClusterApi {
     fn execute(&self, command: Command) -> Reply {
         let reply = self.0.try_with_sim(|sim| sim.execute(command));
+        self.0.release_clock();
         self.0.woken.notify_all();
         reply.unwrap_or_else(|| Reply::failed(PANICKED_ERROR))
     }
@@ -143,10 +177,12 @@ impl ClusterApi for SimClusterApi {
     }
 
     fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
+        self.0.release_clock();
         self.0.lock_sim().cluster_report(scope)
     }
 
     fn events_after(&self, after: u64, _timeout: Duration) -> EventPage {
+        self.0.release_clock();
         self.0.lock_sim().events_after(after)
     }
 
@@ -155,6 +191,7 @@ impl ClusterApi for SimClusterApi {
     }
 
     fn check_ready(&self) -> Result<(), String> {
+        self.0.release_clock();
         self.0
             .try_with_sim(|sim| sim.check_ready())
             .unwrap_or_else(|| Err(PANICKED_ERROR.to_owned()))
@@ -180,6 +217,12 @@ fn clock_loop(shared: &SharedSim) {
         if shared.has_panicked() {
             return;
         }
+        if shared.is_clock_held.load(Ordering::Relaxed) && !sim.is_paused() {
+            sim =
+                shared.woken.wait_timeout(sim, MAX_SLEEP).unwrap_or_else(PoisonError::into_inner).0;
+            continue;
+        }
+
         let is_behind = match catch_expected(|| sim.advance(real)) {
             Ok(is_behind) => is_behind,
             Err(panic) => {

@@ -51,23 +51,43 @@ const QUEUED_LINES_MAX: usize = 64;
 const LIST_ROWS_MAX: usize = 40;
 /// The size of the terminal in a recording or screenshot of plain mode.
 const SCREEN_SIZE: (u16, u16) = (120, 36);
+/// How long a session waits for further lines, in total, before it reports
+/// [`PlainInputEvent::Idle`]. Lines that were written together arrive within this time.
+const IDLE_AFTER: Duration = Duration::from_millis(200);
+
+/// A moment in the input of a session. Each is reported once at most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PlainInputEvent {
+    /// The first line has arrived, and runs next.
+    FirstLine,
+    /// The first lines have run and the session waits for more, or the input has ended without any.
+    Idle,
+}
+
+/// The input of a session.
+pub struct PlainModeInput<'a, R> {
+    pub reader: R,
+    /// Whether a user types the lines. Then more commands need a confirmation than in a script.
+    pub is_interactive: bool,
+    /// The session continues when this returns.
+    pub on_event: &'a dyn Fn(PlainInputEvent),
+}
 
 /// Runs plain mode until its input ends, `quit` is read, or `is_ending` is set. Returns whether a
-/// command failed. If a user types the lines (`is_interactive`), more commands need a confirmation
-/// than in a script.
+/// command failed.
 ///
 /// # Errors
 /// If writing to `out` fails, also because of a closed pipe.
 pub fn run_plain_mode(
     backend: &mut impl ConsoleBackend,
-    input: impl BufRead + Send + 'static,
+    input: PlainModeInput<'_, impl BufRead + Send + 'static>,
     out: impl Write,
     (record, asciicast_version): (Option<&Path>, AsciicastVersion),
     replay: LessonReplayFn,
     is_ending: &AtomicBool,
-    is_interactive: bool,
 ) -> io::Result<bool> {
-    let lines = spawn_line_reader(input)?;
+    let PlainModeInput { reader, is_interactive, on_event } = input;
+    let lines = spawn_line_reader(reader)?;
     let mut session = PlainModeSession {
         backend,
         replay,
@@ -94,7 +114,7 @@ pub fn run_plain_mode(
     if let Some(path) = record {
         session.start_recording(path)?;
     }
-    let result = session.run(&lines, is_ending);
+    let result = session.run(&lines, on_event, is_ending);
     session.out.finish_recording();
 
     // A signal or a closed output in the middle of a script must not look like its end.
@@ -218,7 +238,12 @@ struct PlainModeSession<'a, P, W> {
 impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     /// Prints the summary, handles lines, replies and changes until the session ends, and prints
     /// the verdict on the records.
-    fn run(&mut self, lines: &Receiver<String>, is_ending: &AtomicBool) -> io::Result<()> {
+    fn run(
+        &mut self,
+        lines: &Receiver<String>,
+        on_event: &dyn Fn(PlainInputEvent),
+        is_ending: &AtomicBool,
+    ) -> io::Result<()> {
         let view = self.backend.view(&ViewRequest::default());
         let summary = self.reporter.report_summary(&view);
         self.out.print_lines(&summary)?;
@@ -226,18 +251,37 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
 
         let mut had_lines = false;
         let mut has_ended = false;
+        let mut waited = Duration::ZERO;
         while !is_ending.load(Ordering::Acquire) && !self.has_quit {
             if self.pending_command.is_some() || self.is_checking_repair || has_ended {
                 self.backend.await_reply(POLL_INTERVAL);
             } else {
-                match lines.recv_timeout(POLL_INTERVAL) {
+                let waiting_since = Instant::now();
+                let received = lines.recv_timeout(POLL_INTERVAL);
+                if had_lines && waited < IDLE_AFTER {
+                    // Any longer time is that of a busy machine, and not of the input.
+                    waited += waiting_since.elapsed().min(POLL_INTERVAL);
+                    if waited >= IDLE_AFTER {
+                        on_event(PlainInputEvent::Idle);
+                    }
+                }
+
+                match received {
                     Ok(line) => {
+                        if !had_lines {
+                            on_event(PlainInputEvent::FirstLine);
+                        }
                         had_lines = true;
                         self.line_count += u64::from(!line.is_empty());
                         self.on_line(&line)?;
                     }
                     Err(RecvTimeoutError::Timeout) => {}
-                    Err(RecvTimeoutError::Disconnected) => has_ended = true,
+                    Err(RecvTimeoutError::Disconnected) => {
+                        if !had_lines {
+                            on_event(PlainInputEvent::Idle);
+                        }
+                        has_ended = true;
+                    }
                 }
             }
 

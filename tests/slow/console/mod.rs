@@ -17,6 +17,7 @@ mod lesson_pages;
 mod lesson_pictures;
 mod messages;
 mod partition;
+mod piped_input;
 mod presenter;
 mod produce_consume_kill;
 mod properties;
