@@ -9,7 +9,8 @@
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
 use crate::consumer::{
-    Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset,
+    Consumer, ConsumerOptions, ConsumerRecord, EndOffsetRule, OffsetResetStrategy, ReadGap,
+    StartOffset,
 };
 use crate::member::{
     GroupMember, GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch,
@@ -32,6 +33,7 @@ pub struct GroupConsumer {
     returned_positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
     events: Vec<GroupMemberClientEvent>,
     errors: Vec<ConsumerError>,
+    gaps: Vec<ReadGap>,
     is_paused: bool,
 }
 
@@ -47,6 +49,7 @@ impl GroupConsumer {
             returned_positions: BTreeMap::new(),
             events: Vec::new(),
             errors: Vec::new(),
+            gaps: Vec::new(),
             is_paused: false,
         }
     }
@@ -60,9 +63,21 @@ impl GroupConsumer {
     /// Returns records up to a limit, in order within a partition. Call
     /// [`GroupConsumer::mark_processed`] for earlier ones first.
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
+        let records = self.pop_records(limit);
+        self.store_positions();
+        records
+    }
+
+    /// The same for a caller that takes few records at a time. They can be committed only after
+    /// [`GroupConsumer::store_positions`], which looks at all buffered records.
+    pub fn pop_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         self.buffered.extend(self.consumer.take_records());
-        let records: Vec<ConsumerRecord> =
-            self.buffered.drain(..limit.min(self.buffered.len())).collect();
+        self.buffered.drain(..limit.min(self.buffered.len())).collect()
+    }
+
+    /// Notes the positions after the returned records, for [`GroupConsumer::mark_processed`].
+    pub fn store_positions(&mut self) {
+        self.buffered.extend(self.consumer.take_records());
 
         // A partition with buffered records is processed only up to the first of them.
         let mut ahead: BTreeMap<&TopicPartition, OffsetAndEpoch> = BTreeMap::new();
@@ -81,7 +96,22 @@ impl GroupConsumer {
                 self.returned_positions.insert(partition.clone(), position);
             }
         }
-        records
+    }
+
+    /// Sets whether the caller is still processing returned records. A rebalance waits for them,
+    /// for half of its timeout at most.
+    pub fn set_processing(&mut self, is_processing: bool) {
+        self.member.set_processing(is_processing);
+    }
+
+    /// See [`Consumer::set_end_rule`].
+    pub fn set_end_rule(&mut self, rule: EndOffsetRule) {
+        self.consumer.set_end_rule(rule);
+    }
+
+    /// See [`Consumer::take_gaps`].
+    pub fn take_gaps(&mut self) -> Vec<ReadGap> {
+        std::mem::take(&mut self.gaps)
     }
 
     /// Marks the records from the last call as processed, so that they can be committed.
@@ -132,6 +162,19 @@ impl GroupConsumer {
     /// that no transaction is open.
     pub fn is_transaction_free_since(&self, at_ms: u64) -> bool {
         self.consumer.is_transaction_free_since(at_ms)
+    }
+
+    /// Takes the consumer's gaps. No offset of a deleted topic is committed for its successor.
+    fn handle_gaps(&mut self) {
+        for gap in self.consumer.take_gaps() {
+            if let ReadGap::TopicRecreated(topic) = &gap {
+                self.buffered.extend(self.consumer.take_records());
+                self.buffered.retain(|read| read.partition.topic != *topic);
+                self.returned_positions.retain(|partition, _| partition.topic != *topic);
+                self.member.forget_offsets(topic);
+            }
+            self.gaps.push(gap);
+        }
     }
 
     fn handle_member_events(&mut self) {
@@ -198,6 +241,7 @@ impl Client for GroupConsumer {
             self.handle_member_events();
         } else {
             self.consumer.on_result(now_ms, call / 2, result);
+            self.handle_gaps();
         }
     }
 }

@@ -19,6 +19,7 @@ pub mod login;
 pub mod member;
 pub mod metadata;
 pub mod producer;
+mod retries;
 pub mod sasl;
 pub mod secret;
 pub mod share;
@@ -29,6 +30,7 @@ pub use error::{ClientRequestError, ClientRequestErrorKind, ConsumerError, Consu
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
+pub use retries::ClientEnvironment;
 use std::collections::BTreeMap;
 
 /// The receiver of a request.
@@ -54,7 +56,8 @@ pub struct OutgoingClientRequest {
     pub request: Request,
     /// How long to wait for the response, in milliseconds.
     pub timeout_ms: u64,
-    /// Whether there is a response at all (not for Produce with acks=0).
+    /// Whether there is a response at all (not for Produce with acks=0). If not, the TCP driver
+    /// returns an empty one once the request is written to the socket.
     pub expects_response: bool,
 }
 
@@ -65,6 +68,16 @@ pub enum ClientRequestResult {
     Response(Box<Response>),
     /// Without a response (refused, reset or timed out), with the reason.
     Failed(ClientRequestError),
+}
+
+impl ClientRequestResult {
+    /// The response, unless the request has failed.
+    pub fn response(&self) -> Option<&Response> {
+        match self {
+            ClientRequestResult::Response(response) => Some(response),
+            ClientRequestResult::Failed(_) => None,
+        }
+    }
 }
 
 /// The output of [`Client::poll`].

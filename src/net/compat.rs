@@ -1,7 +1,8 @@
 //! Translates requests and responses for older brokers. Newer brokers take several groups or
 //! transactional ids in one request (FindCoordinator from version 4 on, KIP-699; OffsetFetch from 8
 //! on, KIP-709; LeaveGroup from 3 on, KIP-345), and topic ids (DeleteTopics from 6 on, KIP-516).
-//! Kafka 2.7 and Redpanda support only names.
+//! Kafka 2.7 and Redpanda support only names. In turn, the response to a Fetch by topic id gets
+//! the name of its topic back.
 //!
 //! Not here: requests about several groups, which older versions cannot express.
 
@@ -34,6 +35,8 @@ const TOPIC_IDS_VERSION: i16 = 6;
 /// tiered storage, so that is the earliest offset.
 const LOCAL_START_VERSION: i16 = 8;
 const EARLIEST_TIMESTAMP: i64 = -2;
+/// From here on Fetch has topic ids instead of names (KIP-516).
+const FETCH_BY_ID_VERSION: i16 = 13;
 
 /// The same request for an older version, and the name that its response does not repeat; `None`:
 /// it can be sent unchanged.
@@ -104,12 +107,16 @@ pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Requ
             }
             Some((Request::ListOffsets(request), StrBytes::default()))
         }
+        Request::Fetch(original) if version >= FETCH_BY_ID_VERSION => {
+            let [topic] = &original.topics[..] else { return None };
+            Some((request.clone(), topic.topic.0.clone()))
+        }
         _ => None,
     }
 }
 
 /// Converts the response to a request from [`downgrade_request`] to the form of newer versions.
-/// `name` is the key, group or member that the older form does not repeat.
+/// `name` is the key, group, member or topic that the response does not repeat.
 pub(super) fn upgrade_response(response: Response, name: StrBytes) -> Response {
     match response {
         Response::FindCoordinator(mut found) => {
@@ -149,6 +156,10 @@ pub(super) fn upgrade_response(response: Response, name: StrBytes) -> Response {
                 MemberResponse::default().with_member_id(name).with_error_code(left.error_code);
             left.members = vec![member];
             Response::LeaveGroup(left)
+        }
+        Response::Fetch(mut fetched) => {
+            fetched.topics.iter_mut().for_each(|topic| topic.name = name.to_string());
+            Response::Fetch(fetched)
         }
         response => response,
     }

@@ -256,6 +256,7 @@ impl SqlSession {
 
             let is_read_only = statement.readonly();
             let result = execute(statement, rows);
+            let gaps = self.shared.monitor.take_gaps();
             materialized.restore_virtual_tables(&self.db)?;
             if result.is_err() {
                 // Uncommitted records must not be committed later.
@@ -274,6 +275,9 @@ impl SqlSession {
 
             if let Some(written) = self.shared.commit_inserts().map_err(QueryError::Query)? {
                 rows.on_records_written(written);
+            }
+            if let Some(gaps) = gaps {
+                return Err(QueryError::Query(format!("the result is incomplete: {gaps}")));
             }
         }
         Ok(())

@@ -1,8 +1,10 @@
 //! The progress of a running query, and its cancellation. The reader, SQLite and the caller are
 //! three threads.
 
-use std::sync::Arc;
+use super::lock_unpoisoned;
+use kafkarium_client::consumer::{ReadGap, ReadGaps};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 /// The progress counters and the cancellation flag of a running query.
 #[derive(Debug, Default)]
@@ -21,6 +23,8 @@ pub struct SqlQueryProgressHandle {
     is_cancelled: Arc<AtomicBool>,
     /// A reader has stopped for that.
     is_partial: AtomicBool,
+    /// The gaps that are not reported yet.
+    gaps: Mutex<ReadGaps>,
 }
 
 /// The progress of a query.
@@ -70,6 +74,15 @@ impl SqlQueryProgressHandle {
     /// Whether some records were not read, because the query was ended early.
     pub fn is_result_partial(&self) -> bool {
         self.is_partial.load(Ordering::Relaxed)
+    }
+
+    /// A sentence about the records that were deleted before they were read, since the last call.
+    pub fn take_gaps(&self) -> Option<String> {
+        std::mem::take(&mut *lock_unpoisoned(&self.gaps)).to_text()
+    }
+
+    pub(super) fn add_gaps(&self, gaps: Vec<ReadGap>) {
+        lock_unpoisoned(&self.gaps).extend(gaps);
     }
 
     pub(super) fn count_record(&self) {

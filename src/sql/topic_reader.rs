@@ -5,15 +5,15 @@
 
 use super::monitor::SqlQueryProgressHandle;
 use super::range::TopicScanRange;
-use kafkarium_client::ConsumerError;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, FetchedBatch, StartOffset};
+use kafkarium_client::consumer::{
+    Consumer, ConsumerOptions, EndOffsetRule, FetchedBatch, ReadGap, StartOffset,
+};
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::records::{self, Record};
+use kafkarium_tasks::transfer::reader::PartitionReader;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
@@ -22,10 +22,13 @@ use tokio::task::AbortHandle;
 const CHANNEL_CAPACITY: usize = 2;
 /// The most bytes of a fetch response.
 const FETCH_MAX_BYTES: u32 = 4 << 20;
-/// How long one poll may wait, and how often the reader checks for cancellation.
-const POLL_TIMEOUT: Duration = Duration::from_millis(250);
-/// The brokers count as silent after this long without a byte.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// What the task has read in one step. A gap counts only if the query gets as far.
+#[derive(Debug)]
+struct ScanStep {
+    batches: Vec<FetchedBatch>,
+    gaps: Vec<ReadGap>,
+}
 
 /// Where partitions begin, and where they end for a query.
 pub(crate) type PartitionOffsetRanges = BTreeMap<TopicPartition, (i64, i64)>;
@@ -43,7 +46,7 @@ struct SqlPartitionScan {
 /// Reads a range of a topic for a query, with a task that fetches ahead.
 #[derive(Debug)]
 pub(crate) struct TopicScanReader {
-    responses: mpsc::Receiver<Result<Vec<FetchedBatch>, String>>,
+    responses: mpsc::Receiver<Result<ScanStep, String>>,
     task: AbortHandle,
     /// Batches that were taken, the last first.
     batches: Vec<FetchedBatch>,
@@ -123,10 +126,11 @@ impl TopicScanReader {
             }
 
             let Some(read) = self.batches.pop() else {
-                match self.responses.blocking_recv() {
-                    None => return Ok(None),
-                    Some(response) => self.batches = response?,
-                }
+                let Some(step) = self.responses.blocking_recv().transpose()? else {
+                    return Ok(None);
+                };
+                self.monitor.add_gaps(step.gaps);
+                self.batches = step.batches;
                 self.batches.reverse();
                 continue;
             };
@@ -152,50 +156,40 @@ impl TopicScanReader {
 async fn stream_partitions(
     config: ConnectionConfig,
     mut scans: BTreeMap<TopicPartition, SqlPartitionScan>,
-    sender: mpsc::Sender<Result<Vec<FetchedBatch>, String>>,
+    sender: mpsc::Sender<Result<ScanStep, String>>,
     monitor: Arc<SqlQueryProgressHandle>,
 ) {
     let options = ConsumerOptions {
         read_committed: true,
         raw_batches: true,
         max_bytes: FETCH_MAX_BYTES,
+        end_rule: EndOffsetRule::Listed,
+        reports_gaps: true,
         ..ConsumerOptions::default()
     };
-    let mut driver = TcpClientDriver::from_config(Consumer::new_unassigned(options), config);
+    let mut reader = PartitionReader::new(options, config);
     for (partition, scan) in &scans {
-        driver.client.assign(partition.clone(), scan.start, -1);
+        reader.consumer().assign(partition.clone(), scan.start, -1);
+        reader.consumer().set_listed_end(partition.clone(), scan.to);
     }
 
-    let mut received_bytes = 0;
-    let mut received_at = Instant::now();
-    while !scans.is_empty() && !monitor.should_stop() {
-        driver.step(POLL_TIMEOUT).await;
-        let batches = driver.client.take_batches();
-        if !batches.is_empty() && sender.send(Ok(batches)).await.is_err() {
+    while !scans.is_empty() && !reader.consumer().is_at_end() && !monitor.should_stop() {
+        let (gaps, failure) = match reader.step().await {
+            Ok(gaps) => (gaps, None),
+            Err(failure) => (Vec::new(), Some(failure)),
+        };
+
+        let batches = reader.consumer().take_batches();
+        let is_empty = batches.is_empty() && gaps.is_empty();
+        if !is_empty && sender.send(Ok(ScanStep { batches, gaps })).await.is_err() {
             return;
         }
-        if let Some(ConsumerError { message: reason, .. }) =
-            driver.client.take_errors().into_iter().next()
-        {
-            let _ = sender.send(Err(reason)).await;
+        if let Some(failure) = failure {
+            let _ = sender.send(Err(failure.to_text())).await;
             return;
         }
 
-        if driver.received_bytes() != received_bytes {
-            received_bytes = driver.received_bytes();
-            received_at = Instant::now();
-        } else if received_at.elapsed() > IDLE_TIMEOUT {
-            let reason = driver.last_error().unwrap_or("no leader answers").to_owned();
-            let _ = sender
-                .send(Err(format!(
-                    "no broker has answered for {} s: {reason}",
-                    IDLE_TIMEOUT.as_secs()
-                )))
-                .await;
-            return;
-        }
-
-        advance_scans(&mut scans, &mut driver.client, &monitor);
+        advance_scans(&mut scans, reader.consumer(), &monitor);
     }
 }
 

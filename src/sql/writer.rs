@@ -251,6 +251,9 @@ async fn write_transaction(
             if let Some(outcome) = driver.client.take_outcome() {
                 break outcome;
             }
+            if let Some(error) = driver.other_cluster_error() {
+                return Err(error.to_string());
+            }
         };
 
         match outcome {

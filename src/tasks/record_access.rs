@@ -12,7 +12,9 @@ use super::jobs::{CLIENT_ID, CollectedRecords, DecodingCollector, step_produce};
 use bytes::Bytes;
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
-use kafkarium_client::producer::{BatchDeliveryReport, DeliveryError, OutgoingRecord};
+use kafkarium_client::producer::{
+    BatchDeliveryReport, DeliveryError, OutgoingRecord, is_retriable,
+};
 use kafkarium_command::DisplayRecord;
 use kafkarium_command::record_filter::parse_record_filter;
 use kafkarium_command::time::LocalTimeZone;
@@ -135,6 +137,7 @@ impl WorkloadTasks {
             filter: request.query.clone(),
             max_records: max as u64,
             stall_timeout: SAMPLE_STALL_TIMEOUT,
+            fails_at_gap: false,
             ..ConsumeJobOptions::new(&request.topic, consumer)
         };
         let CollectedRecords { records, driver } =
@@ -152,6 +155,11 @@ impl WorkloadTasks {
                     all => format!("{} partitions have no leader that answers", all.len()),
                 };
                 Ok(TailUpdate { problem, ..read })
+            }
+            (JobFailure::Consumer(error), _)
+                if error.code().is_some_and(is_retriable) && !read.records.is_empty() =>
+            {
+                Ok(TailUpdate { problem: error.message.clone(), ..read })
             }
             (JobFailure::NoLeader, Some(error)) => Err(error.to_owned()),
             _ => Err(cause.to_text()),

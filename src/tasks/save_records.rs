@@ -1,26 +1,27 @@
 //! Writes the records that the console has selected to a file, in a format of `consume`.
 //!
-//! Invariants: an existing file is never overwritten. A file that would lack records is removed.
+//! Invariants: an existing file is never overwritten. A file that would lack records is removed,
+//! unless the cluster has deleted them.
 
 use super::jobs::{CLIENT_ID, to_decoded_record};
-use super::tail::{POLL_TIMEOUT, STEP_ITEMS, take_scan_status};
+use super::tail::{POLL_TIMEOUT, STEP_ITEMS};
 use crate::WorkloadTasks;
 use bytes::Bytes;
 use kafkarium_base::format::format_counted_noun;
-use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_client::consumer::{ConsumerRecord, ReadGap, ReadGaps};
 use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_schemas::{KeyOrValue, TopicSchemas, wire};
-use kafkarium_view::{RecordFileFormat, SaveRecordsRequest};
-use kafkarium_workload::COMMAND_TIMEOUT;
+use kafkarium_view::{RecordFileFormat, SaveRecordsRequest, TailTopicState};
 use kafkarium_workload::scan::client::TopicScanClient;
 use kafkarium_workload::scan::{ScanItem, TopicScan};
+use kafkarium_workload::stall::StallTimedReader;
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::runtime::Handle;
 
 /// The work of saving records, which blocks its thread.
@@ -44,7 +45,7 @@ impl RecordSaver {
     /// Writes the file, and returns a sentence about it.
     ///
     /// # Errors
-    /// If the file exists or cannot be written, or a partition cannot be read.
+    /// If the file exists or cannot be written, a partition cannot be read, or has a gap.
     pub(crate) fn run(&self) -> Result<String, String> {
         let path = &self.request.path;
         let file = File::create_new(path).map_err(|error| match error.kind() {
@@ -54,9 +55,14 @@ impl RecordSaver {
             _ => format!("Cannot write {}: {error}", path.display()),
         })?;
 
-        match self.write_all(&mut BufWriter::new(file)) {
+        let mut gaps = ReadGaps::default();
+        match self.write_all(&mut BufWriter::new(file), &mut gaps) {
             Ok(count) => {
-                Ok(format!("Saved {} to {}", format_counted_noun(count, "record"), path.display()))
+                let records = format_counted_noun(count, "record");
+                match gaps.to_text() {
+                    None => Ok(format!("Saved {records} to {}", path.display())),
+                    Some(gaps) => Err(format!("{} has only {records}: {gaps}", path.display())),
+                }
             }
             Err(error) => {
                 drop(std::fs::remove_file(path));
@@ -66,18 +72,19 @@ impl RecordSaver {
     }
 
     /// Scans the topic, writes the matching records to `out`, and returns their number. It fails if
-    /// a problem stops the scan for longer than `COMMAND_TIMEOUT`.
-    fn write_all(&self, out: &mut impl Write) -> io::Result<usize> {
+    /// the scan stalls.
+    fn write_all(&self, out: &mut impl Write, gaps: &mut ReadGaps) -> io::Result<usize> {
         let records = &self.request.records;
         let mut driver = self.runtime.block_on(async {
             let config = self.config.clone().with_current_broker_first(&records.topic).await;
-            TcpClientDriver::from_config(TopicScanClient::new(TopicScan::bounded(records)), config)
+            let client = TopicScanClient::new(TopicScan::bounded(records));
+            TcpClientDriver::from_config(StallTimedReader::new(client), config)
         });
 
         let mut count = 0;
-        let mut progress_at = Instant::now();
+        let mut topic_id = None;
         loop {
-            let items = driver.client.scan.take(STEP_ITEMS);
+            let items = driver.client.reader.scan.take(STEP_ITEMS);
             let has_more = !items.is_empty();
             for item in items {
                 let ScanItem::Record(read, transaction) = item else { continue };
@@ -90,14 +97,26 @@ impl RecordSaver {
                 }
             }
 
-            // A partition may get a leader again.
-            let status = take_scan_status(&mut driver);
+            gaps.extend(driver.client.reader.scan.take_gaps());
+            let status = driver.client.reader.take_status();
+            if let TailTopicState::Exists(id) = status.topic
+                && *topic_id.get_or_insert(id) != id
+            {
+                let gap = ReadGap::TopicRecreated(records.topic.clone());
+                return Err(io::Error::other(gap.to_string()));
+            }
             if status.problem.is_empty() && status.left == Some(0) {
                 return out.flush().map(|()| count);
-            } else if has_more || status.problem.is_empty() {
-                progress_at = Instant::now();
-            } else if progress_at.elapsed() > COMMAND_TIMEOUT {
-                return Err(io::Error::other(status.problem));
+            }
+
+            if let Some(error) = driver.other_cluster_error() {
+                return Err(io::Error::other(error.clone()));
+            }
+            let now_ms = driver.now_ms();
+            if let Err(cause) = driver.client.check(now_ms, has_more) {
+                let has_problem = cause.code().is_none() && !status.problem.is_empty();
+                let reason = if has_problem { status.problem } else { cause.to_text() };
+                return Err(io::Error::other(reason));
             }
             self.runtime.block_on(driver.step(if has_more {
                 Duration::ZERO

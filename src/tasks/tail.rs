@@ -137,11 +137,10 @@ impl TailReader {
 }
 
 /// The state of a scan, with the reason if its topic cannot be found.
-pub(super) fn take_scan_status(driver: &mut TcpClientDriver<TopicScanClient>) -> TailUpdate {
-    let mut status = driver.client.scan.take_status();
-    if let Some(error) = driver.client.topic_error {
-        status.problem = format!("{}: {error}", driver.client.scan.request().topic);
-    } else if status.topic == TailTopicState::Unknown && driver.now_ms() > METADATA_TIMEOUT_MS {
+fn take_scan_status(driver: &mut TcpClientDriver<TopicScanClient>) -> TailUpdate {
+    let mut status = driver.client.take_status();
+    let is_unanswered = status.topic == TailTopicState::Unknown && status.problem.is_empty();
+    if is_unanswered && driver.now_ms() > METADATA_TIMEOUT_MS {
         status.problem = driver.last_connection_failure().unwrap_or("no broker answers").to_owned();
     }
     status

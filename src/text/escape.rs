@@ -29,6 +29,13 @@ pub fn sanitized_stderr() -> TerminalSanitizingWriter<Stderr> {
     TerminalSanitizingWriter { stream: io::stderr(), is_terminal: io::stderr().is_terminal() }
 }
 
+impl<W> TerminalSanitizingWriter<W> {
+    /// The stream, to wait until it takes output.
+    pub fn get_ref(&self) -> &W {
+        &self.stream
+    }
+}
+
 impl<W: Write> Write for TerminalSanitizingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if !self.is_terminal {

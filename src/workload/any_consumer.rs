@@ -6,7 +6,9 @@
 
 use crate::job_outcome::JobFailure;
 use crate::share_member::WorkloadShareConsumer;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
+use kafkarium_client::consumer::{
+    Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, ReadGap,
+};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::ClientSideAssignor;
 use kafkarium_client::member::{
@@ -190,6 +192,15 @@ impl AnyConsumer {
                 errors
             }
             AnyConsumer::Share(member) => member.take_errors(),
+        }
+    }
+
+    /// The gaps since the last call. A share group has no positions, and so none.
+    pub(crate) fn take_gaps(&mut self) -> Vec<ReadGap> {
+        match self {
+            AnyConsumer::Standalone(consumer) => consumer.take_gaps(),
+            AnyConsumer::Group(consumer) => consumer.take_gaps(),
+            AnyConsumer::Share(_) => Vec::new(),
         }
     }
 

@@ -3,7 +3,8 @@
 //!
 //! They are state machines. The simulator drives them, and the crate `tasks` runs them on sockets.
 //! [`job`] has the one job that writes from a source and the one that reads into a sink, with their
-//! outcomes. [`scan`] merges the partitions of a topic for the console's viewer. The
+//! outcomes. [`scan`] merges the partitions of a topic for the console's viewer, and [`stall`]
+//! decides when any read gives up. The
 //! [`ledger`](kafkarium_view::ledger) tracks the records of loads.
 //!
 //! Invariants: the records in flight are bounded in number and in bytes, so a cluster that is down
@@ -27,6 +28,7 @@ mod pacer;
 pub mod scan;
 mod share_member;
 pub mod source;
+pub mod stall;
 
 pub use display_record::{copy_record_bytes, to_display_record};
 pub use pacer::{ClockSpeed, RecordPacer};

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
-use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
+use kafkarium_client::{Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::limits::RECORD_OVERHEAD_BYTES;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{LoadControlAction, ProduceRecordsCommandArgs};
@@ -293,6 +293,12 @@ impl LoadProducer {
                 }
             }
         }
+    }
+
+    /// The same load for the simulator.
+    pub fn simulated(mut self) -> LoadProducer {
+        self.producer.set_environment(ClientEnvironment::Simulated);
+        self
     }
 }
 

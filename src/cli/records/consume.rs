@@ -6,6 +6,7 @@
 //!
 //! Not here: the verb's own options (`command`), the job (`workload`), and the format (`format`).
 
+use super::consume_output::RecordOutput;
 use super::format::{PrintedRecordField, write_record_text};
 use super::shared_verb::SharedVerb;
 use crate::cli::common::output::{self, OutputFormat};
@@ -34,9 +35,8 @@ use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::{KeyOrValue, TopicSchemas, wire};
 use kafkarium_tasks::jobs::{ConsumeDriver, connect_consume, step_consume};
 use kafkarium_tasks::{record_to_json, to_decoded_record};
-use kafkarium_text::escape::{self, TerminalSanitizingWriter};
 use kafkarium_workload::job::{ConsumeJob, ConsumeJobOptions, JobFailure, JobOutcome, RecordSink};
-use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
+use std::io::{self, IsTerminal};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
@@ -125,7 +125,7 @@ impl ConsumeArgs {
         let files = options.schema_files.load_for_topic(&consume.topic)?;
         self.check_cluster(consume)?;
         let printer = RecordPrinter {
-            out: BufWriter::with_capacity(1 << 16, escape::sanitized_stdout()),
+            out: RecordOutput::new(consume.membership.group.is_none()),
             is_terminal: io::stdout().is_terminal(),
             format: options.output,
             parts: options.with.clone(),
@@ -212,6 +212,7 @@ async fn drive(
             now = step_consume(driver) => driver.client.deliver_records(now),
         }
         print_group_events(driver.client.take_group_events(), consume);
+        output::print_warnings(driver.client.take_gap_warning());
 
         let job = &driver.client;
         let now = Instant::from_millis(driver.now_ms());
@@ -339,7 +340,7 @@ fn print_group_events(events: Vec<GroupMemberClientEvent>, consume: &ConsumeOpti
 
 /// The sink that prints records to standard output.
 struct RecordPrinter {
-    out: BufWriter<TerminalSanitizingWriter<Stdout>>,
+    out: RecordOutput,
     is_terminal: bool,
     format: OutputFormat,
     parts: Vec<PrintedRecordField>,
@@ -353,32 +354,33 @@ struct RecordPrinter {
 
 impl RecordPrinter {
     fn print(&mut self, record: &ConsumerRecord) -> io::Result<()> {
+        let out = &mut self.out.buffer;
         // A pipe may end at the terminal too.
-        if self.out.buffer().is_empty() {
+        if out.is_empty() {
             output::clear_progress();
         }
 
         match (self.format, self.schemas.as_deref()) {
             (OutputFormat::Text, None) => {
-                write_record_text(&mut self.out, record, &self.parts, &self.separator)?
+                write_record_text(out, record, &self.parts, &self.separator)?
             }
             (OutputFormat::Text, Some(schemas)) => {
                 let mut decoded = record.clone();
                 schemas.decode_in_place(&mut decoded);
-                write_record_text(&mut self.out, &decoded, &self.parts, &self.separator)?;
+                write_record_text(out, &decoded, &self.parts, &self.separator)?;
             }
             (OutputFormat::Json, schemas) => {
                 self.has_decoded =
                     self.has_decoded || schemas.is_some_and(|schemas| is_decoded(record, schemas));
-                serde_json::to_writer(&mut self.out, &record_to_json(record, schemas))?
+                serde_json::to_writer(out, &record_to_json(record, schemas))?
             }
         }
-        self.out.write_all(b"\n")
+        self.out.end_record()
     }
 
-    fn end_on_error(&mut self, result: io::Result<()>) -> ControlFlow<JobOutcome> {
+    fn end_on_error<T>(&mut self, result: io::Result<T>) -> ControlFlow<JobOutcome, T> {
         match result {
-            Ok(()) => ControlFlow::Continue(()),
+            Ok(value) => ControlFlow::Continue(value),
             // The reader has all that it wants, as in `consume | head`.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
                 ControlFlow::Break(JobOutcome::AtLimit)
@@ -397,7 +399,12 @@ impl RecordSink for RecordPrinter {
         self.end_on_error(printed)
     }
 
-    fn flush(&mut self) -> ControlFlow<JobOutcome> {
+    fn capacity(&mut self) -> ControlFlow<JobOutcome, usize> {
+        let has_room = self.out.has_room();
+        self.end_on_error(has_room.map(usize::from))
+    }
+
+    fn flush(&mut self) -> ControlFlow<JobOutcome, bool> {
         let flushed = self.out.flush();
         self.end_on_error(flushed)
     }

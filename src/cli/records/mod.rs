@@ -1,6 +1,7 @@
 //! The commands under the heading “Records” of `--help`.
 
 pub(crate) mod consume;
+mod consume_output;
 pub(crate) mod copy;
 pub(crate) mod csv_input;
 pub(crate) mod format;

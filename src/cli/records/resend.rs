@@ -294,9 +294,11 @@ impl DeadLetterResendArgs {
         let verb = if self.dry_run { "Without --dry-run, this would send" } else { "Sent" };
         let pending = format_counted_noun(stats.checked, "pending dead letter");
         output::print_notice(&format!("{verb} {} of {pending}.", stats.sent));
+        let gaps = stats.gaps.to_text();
         match &stats.without_origin {
-            None => Ok(()),
+            None => gaps.map_or(Ok(()), |gaps| Err(CliError::failed(gaps))),
             Some((first, count)) => {
+                output::print_warnings(&gaps);
                 let (left, them) = if *count == 1 {
                     ("1 record is", "it")
                 } else {

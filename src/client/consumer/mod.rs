@@ -12,18 +12,23 @@
 //! flight per broker.
 
 pub mod empty_fetches;
+mod end_offsets;
 mod fetch_size;
+mod gaps;
 pub mod last_records;
 mod local_start;
 mod preferred_replica;
 pub mod validation;
 
+pub use end_offsets::EndOffsetRule;
+pub use gaps::{ReadGap, ReadGaps};
+
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
 use crate::throttle::ThrottleDeadlines;
 use crate::{
-    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker,
-    InFlightRequests,
+    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
+    DestinationBroker, InFlightRequests,
 };
 use empty_fetches::{
     EmptyFetches, REMOTE_MAX_WAIT_MS, is_conclusively_empty, unparsable_batch_error,
@@ -101,6 +106,12 @@ pub struct ConsumerOptions {
     /// Its rack: it reads from an in-sync replica in the same rack, if there is one
     /// (`client.rack`).
     pub rack: Option<String>,
+    /// Which offset is the end of a partition.
+    pub end_rule: EndOffsetRule,
+    /// Whether it reports missed records ([`Consumer::take_gaps`]), and reads a topic that is
+    /// created again from its beginning.
+    pub reports_gaps: bool,
+    pub environment: ClientEnvironment,
 }
 
 impl Default for ConsumerOptions {
@@ -117,6 +128,9 @@ impl Default for ConsumerOptions {
             request_timeout_ms: 10_000,
             metadata_max_age_ms: 300_000,
             rack: None,
+            end_rule: EndOffsetRule::LastFetched,
+            reports_gaps: false,
+            environment: ClientEnvironment::Tcp,
         }
     }
 }
@@ -144,6 +158,8 @@ enum ConsumerRequestKind {
     Metadata,
     /// The start offsets of partitions, for the assignment with this number.
     Offsets(Vec<TopicPartition>, u64),
+    /// The ends of partitions, with the time of the request in milliseconds.
+    EndOffsets(Vec<TopicPartition>, u64),
     /// Where the local logs of partitions begin on a broker.
     LocalStarts(BrokerId, Vec<TopicPartition>),
     /// Whether positions are in another leader's log.
@@ -158,6 +174,8 @@ enum ConsumerRequestKind {
 struct ConsumerPartitionFetchState {
     /// The next offset; `None` while it is being looked up.
     next: Option<i64>,
+    /// The position before a reset, until the new one is known.
+    reset_from: Option<i64>,
     /// The last known high watermark.
     high_watermark: i64,
     /// When the leader last reported that no transaction was open below the high watermark.
@@ -187,6 +205,7 @@ impl ConsumerPartitionFetchState {
         let next = if let StartOffset::Offset(offset) = start { Some(offset) } else { None };
         ConsumerPartitionFetchState {
             next,
+            reset_from: None,
             high_watermark: -1,
             stable_at_ms: None,
             not_before_ms: 0,
@@ -209,7 +228,7 @@ impl ConsumerPartitionFetchState {
         } else {
             StartOffset::Earliest
         };
-        self.next = None;
+        self.reset_from = self.next.take();
         self.leader_epoch = -1;
     }
 }
@@ -226,6 +245,12 @@ pub struct Consumer {
     positions: BTreeMap<TopicPartition, ConsumerPartitionFetchState>,
     /// The partitions whose start position is being searched.
     searches: BTreeMap<TopicPartition, LastRecordsSearch>,
+    /// The listed ends. They outlast a revocation.
+    ends: BTreeMap<TopicPartition, end_offsets::ListedEnd>,
+    /// With `reports_gaps`, the partitions that it has begun to read, and the ids of its topics.
+    begun: BTreeSet<TopicPartition>,
+    topic_ids: BTreeMap<String, gaps::TopicIds>,
+    gaps: Vec<ReadGap>,
     calls: InFlightRequests<ConsumerRequestKind>,
     fetching_from: BTreeSet<BrokerId>,
     throttled: ThrottleDeadlines,
@@ -262,6 +287,10 @@ impl Consumer {
             assignment_count: 0,
             positions: BTreeMap::new(),
             searches: BTreeMap::new(),
+            ends: BTreeMap::new(),
+            begun: BTreeSet::new(),
+            topic_ids: BTreeMap::new(),
+            gaps: Vec::new(),
             calls: InFlightRequests::starting_after_id(0),
             fetching_from: BTreeSet::new(),
             throttled: ThrottleDeadlines::default(),
@@ -340,16 +369,10 @@ impl Consumer {
         std::mem::take(&mut self.errors)
     }
 
-    /// Whether every partition was read up to its last known high watermark.
+    /// Whether every partition was read up to its end.
     pub fn is_at_end(&self) -> bool {
-        let at_end = |position: &ConsumerPartitionFetchState| {
-            position.next.is_some_and(|next| next >= position.high_watermark)
-        };
         !self.positions.is_empty()
-            && self
-                .positions
-                .values()
-                .all(|position| at_end(position) && position.high_watermark >= 0)
+            && self.positions.iter().all(|(at, position)| self.has_reached_end(at, position))
     }
 
     /// Whether every partition's leader has reported, since a time, that no transaction is open.
@@ -360,11 +383,11 @@ impl Consumer {
     }
 
     /// Every partition with its next offset (`None` while it is being looked up, also after
-    /// OFFSET_OUT_OF_RANGE) and its last known high watermark (−1 before the first response).
+    /// OFFSET_OUT_OF_RANGE) and its end by the [`EndOffsetRule`] (−1 while that is unknown).
     pub fn positions(&self) -> impl Iterator<Item = (&TopicPartition, Option<i64>, i64)> {
         self.positions
             .iter()
-            .map(|(partition, position)| (partition, position.next, position.high_watermark))
+            .map(|(at, position)| (at, position.next, self.end_offset(at, position).unwrap_or(-1)))
     }
 
     fn send_request(
@@ -389,6 +412,13 @@ impl Consumer {
     /// Applies new metadata: notices topics that were recreated, reports missing topics and
     /// partitions, and starts to read new partitions.
     fn on_metadata(&mut self, now_ms: u64, response: &Response) {
+        if self.has_replaced_topic(response) {
+            self.needs_metadata = true;
+            self.has_stale_metadata = true;
+            self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
+            return;
+        }
+
         let previous_ids: Vec<(String, Option<uuid::Uuid>)> = self
             .topics
             .iter()
@@ -408,6 +438,9 @@ impl Consumer {
                 position.validated_with = None;
                 position.empty_fetches = EmptyFetches::default();
             }
+        }
+        if self.options.reports_gaps {
+            self.restart_recreated_topics();
         }
 
         self.brokers = addresses.iter().map(|(broker, _, _)| *broker).collect();
@@ -491,30 +524,55 @@ impl Consumer {
         }
 
         for (leader, requested) in by_leader {
-            let mut topics: BTreeMap<String, Vec<ListOffsetsPartition>> = BTreeMap::new();
-            for (partition, timestamp, epoch) in &requested {
-                let part = ListOffsetsPartition::default()
-                    .with_partition_index(partition.partition)
-                    .with_current_leader_epoch(*epoch)
-                    .with_timestamp(*timestamp);
-                topics.entry(partition.topic.clone()).or_default().push(part);
-            }
-            let topic = |(name, parts): (String, Vec<ListOffsetsPartition>)| {
-                ListOffsetsTopic::default().with_name(to_topic_name(&name)).with_partitions(parts)
-            };
-            let request = ListOffsetsRequest::default()
-                .with_replica_id(WireBrokerId(-1))
-                .with_isolation_level(i8::from(self.options.read_committed))
-                .with_topics(topics.into_iter().map(topic).collect());
+            let request = self.build_list_offsets_request(&requested);
             let partitions = requested.into_iter().map(|(partition, _, _)| partition).collect();
             let pending = ConsumerRequestKind::Offsets(partitions, self.assignment_count);
-            self.send_request(
-                output,
-                DestinationBroker::Broker(leader),
-                Request::ListOffsets(request),
-                pending,
-            );
+            self.send_request(output, DestinationBroker::Broker(leader), request, pending);
         }
+    }
+
+    /// A request for partitions, each with a timestamp and its leader epoch.
+    fn build_list_offsets_request(&self, requested: &[(TopicPartition, i64, i32)]) -> Request {
+        let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
+        for (partition, timestamp, epoch) in requested {
+            let part = ListOffsetsPartition::default()
+                .with_partition_index(partition.partition)
+                .with_current_leader_epoch(*epoch)
+                .with_timestamp(*timestamp);
+            topics.entry(&partition.topic).or_default().push(part);
+        }
+
+        let topic = |(name, parts): (&str, Vec<ListOffsetsPartition>)| {
+            ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(parts)
+        };
+        let request = ListOffsetsRequest::default()
+            .with_replica_id(WireBrokerId(-1))
+            .with_isolation_level(i8::from(self.options.read_committed))
+            .with_topics(topics.into_iter().map(topic).collect());
+        Request::ListOffsets(request)
+    }
+
+    /// Returns the offsets of a response, and reports the errors that a retry cannot solve.
+    fn read_listed_offsets(
+        &mut self,
+        response: Option<&Response>,
+    ) -> BTreeMap<TopicPartition, i64> {
+        let mut offsets = BTreeMap::new();
+        let Some(Response::ListOffsets(response)) = response else { return offsets };
+
+        for topic in &response.topics {
+            for part in &topic.partitions {
+                let partition = TopicPartition::new(&topic.name.0, part.partition_index);
+                let error = ErrorCode::from_code(part.error_code);
+                self.detect_stale_metadata(&partition, error);
+                if error.is_none() {
+                    offsets.insert(partition, part.offset);
+                } else if !self.options.environment.retries_list_offsets(error) {
+                    self.errors.push(ConsumerError::from_code(partition, error));
+                }
+            }
+        }
+        offsets
     }
 
     /// Sets the positions that were looked up, and schedules a retry for the others. A partition
@@ -526,19 +584,12 @@ impl Consumer {
         assignments: u64,
         response: Option<&Response>,
     ) {
-        if let Some(Response::ListOffsets(response)) = response {
-            for topic in &response.topics {
-                for part in &topic.partitions {
-                    let partition = TopicPartition::new(&topic.name.0, part.partition_index);
-                    self.detect_stale_metadata(&partition, ErrorCode::from_code(part.error_code));
-                    if part.error_code == 0 {
-                        self.apply_listed_offset(partition, part.offset, assignments);
-                    }
-                }
-            }
+        for (partition, offset) in self.read_listed_offsets(response) {
+            self.apply_listed_offset(partition, offset, assignments);
         }
 
         for partition in partitions {
+            self.report_skipped_offsets(partition);
             let position = self
                 .positions
                 .get_mut(partition)
@@ -564,6 +615,7 @@ impl Consumer {
         match position.start {
             StartOffset::BeforeEnd(records) => position.next = Some((offset - records).max(0)),
             StartOffset::LastRecords(count) => {
+                self.set_listed_end(partition.clone(), offset);
                 let search = LastRecordsSearch::new(0..offset, count);
                 self.continue_last_records_search(partition, search);
             }
@@ -601,6 +653,11 @@ impl Consumer {
         for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first))
         {
             let Some(next) = position.next else { continue };
+            if self.options.end_rule == EndOffsetRule::Listed
+                && self.has_reached_end(partition, position)
+            {
+                continue;
+            }
             if self.metadata.leader(partition).is_some()
                 && !self.is_position_valid(partition, position)
             {
@@ -634,6 +691,7 @@ impl Consumer {
                         None => topics.push(
                             FetchTopic::default()
                                 .with_topic(to_topic_name(&partition.topic))
+                                .with_topic_id(self.fetch_topic_id(&partition.topic))
                                 .with_partitions(vec![part]),
                         ),
                     }
@@ -799,7 +857,7 @@ impl Consumer {
                     }
                 }
             }
-        } else if !is_retriable(error) {
+        } else if !self.options.environment.retries_fetch(error) {
             self.errors.push(ConsumerError::from_code(partition, error));
         }
         position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
@@ -825,13 +883,23 @@ impl Consumer {
         &mut self,
         now_ms: u64,
         partition: &TopicPartition,
-        part: FetchReplyPartition,
+        mut part: FetchReplyPartition,
         is_follower: bool,
     ) {
-        let Some(position) = self.positions.get_mut(partition) else { return };
-        let Some(mut next) = position.next else { return };
         let end =
             if self.options.read_committed { part.last_stable_offset } else { part.high_watermark };
+        self.mark_begun(partition);
+        if !is_follower {
+            self.on_leader_end(partition, end);
+        }
+
+        let fixed_end = self.fixed_end(partition).unwrap_or(i64::MAX);
+        let has_later_batch =
+            part.records.last().is_some_and(|last| last.header.base_offset >= fixed_end);
+        part.records.retain(|batch| batch.header.base_offset < fixed_end);
+
+        let Some(position) = self.positions.get_mut(partition) else { return };
+        let Some(mut next) = position.next else { return };
         if is_follower {
             position.high_watermark = position.high_watermark.max(end);
         } else {
@@ -875,6 +943,11 @@ impl Consumer {
             position.leader_epoch = header.leader_epoch;
             position.newest_epoch = position.newest_epoch.max(header.leader_epoch);
         }
+        if has_later_batch && next < fixed_end {
+            // Compaction has removed the last records before the end.
+            next = fixed_end;
+            position.leader_epoch = -1;
+        }
         position.next = Some(next);
     }
 }
@@ -887,9 +960,13 @@ impl Client for Consumer {
             ..ClientStateMachineOutput::default()
         };
         self.request_start_offsets(now_ms, &mut output);
+        self.request_end_offsets(now_ms, &mut output);
         self.validate_positions(now_ms, &mut output);
         self.request_local_starts(&mut output);
-        self.send_fetches(now_ms, &mut output);
+        match self.fetches_wait_until_ms() {
+            Some(until_ms) if now_ms < until_ms => output.wake_at(until_ms),
+            _ => self.send_fetches(now_ms, &mut output),
+        }
         output.wait_reason = self
             .positions
             .iter()
@@ -928,24 +1005,17 @@ impl Client for Consumer {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
             (ConsumerRequestKind::Offsets(partitions, assignments), result) => {
-                let response = if let ClientRequestResult::Response(response) = &result {
-                    Some(&**response)
-                } else {
-                    None
-                };
-                self.on_list_offsets(now_ms, &partitions, assignments, response);
+                self.on_list_offsets(now_ms, &partitions, assignments, result.response());
+            }
+            (ConsumerRequestKind::EndOffsets(partitions, _), result) => {
+                self.on_end_offsets(now_ms, &partitions, result.response());
             }
             (ConsumerRequestKind::LocalStarts(broker, partitions), result) => {
                 self.fetching_from.remove(&broker);
                 self.on_local_starts(partitions, &result);
             }
             (ConsumerRequestKind::Validation(requested), result) => {
-                let response = if let ClientRequestResult::Response(response) = &result {
-                    Some(&**response)
-                } else {
-                    None
-                };
-                self.on_epoch_end_offsets(now_ms, &requested, response);
+                self.on_epoch_end_offsets(now_ms, &requested, result.response());
             }
             (
                 ConsumerRequestKind::Fetch(leader, requested, sent_ms),
@@ -958,7 +1028,15 @@ impl Client for Consumer {
                     self.on_fetch_response(now_ms, leader, &requested, reply);
                 }
             }
-            (ConsumerRequestKind::Fetch(leader, ..), ClientRequestResult::Failed(_)) => {
+            (ConsumerRequestKind::Fetch(leader, requested, _), ClientRequestResult::Failed(_)) => {
+                // A position that the leader has listed needs no fetch to show that it existed.
+                for partition in requested.keys() {
+                    let start = self.positions.get(partition).map(|position| position.start);
+                    if matches!(start, Some(StartOffset::Earliest | StartOffset::Timestamp(_))) {
+                        self.mark_begun(partition);
+                    }
+                }
+
                 self.fetching_from.remove(&leader);
                 self.clear_preferred_replica(leader);
                 self.sizer.on_timeout();

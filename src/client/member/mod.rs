@@ -223,6 +223,8 @@ pub struct GroupMember {
     fetched_offsets: BTreeMap<TopicPartition, i64>,
     commit_at_ms: u64,
     is_commit_requested: bool,
+    /// Whether the caller is still processing records that it has taken.
+    is_processing: bool,
     leaving: GroupLeaveState,
     failure: Option<ConsumerError>,
     events: Vec<GroupMemberClientEvent>,
@@ -259,6 +261,7 @@ impl GroupMember {
             fetched_offsets: BTreeMap::new(),
             commit_at_ms: 0,
             is_commit_requested: false,
+            is_processing: false,
             leaving: GroupLeaveState::Staying,
             failure: None,
             events: Vec::new(),
@@ -307,6 +310,17 @@ impl GroupMember {
         if self.owned.contains(partition) || self.revoking.contains(partition) {
             self.processed.insert(partition.clone(), position);
         }
+    }
+
+    /// While the caller processes records, a revocation waits for their offsets.
+    pub(crate) fn set_processing(&mut self, is_processing: bool) {
+        self.is_processing = is_processing;
+    }
+
+    /// Forgets the offsets of a deleted topic, which do not apply to a later one of its name.
+    pub(crate) fn forget_offsets(&mut self, topic: &str) {
+        self.processed.retain(|partition, _| partition.topic != topic);
+        self.committed.retain(|partition, _| partition.topic != topic);
     }
 
     /// The committed offset that the coordinator returned last for a partition; −1: none is
@@ -438,7 +452,7 @@ impl GroupMember {
         output: &mut ClientStateMachineOutput,
     ) -> bool {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
-        if commits && !self.has_committed_all() && now_ms < until_ms {
+        if commits && (self.is_processing || !self.has_committed_all()) && now_ms < until_ms {
             output.wake_at(until_ms);
             self.commit_processed(now_ms, output);
             return false;

@@ -17,7 +17,8 @@ pub use record::{
 use crate::metadata::{ClientMetadataCache, TopicPartition, partition_for_key, to_topic_name};
 use crate::throttle::ThrottleDeadlines;
 use crate::{
-    Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, InFlightRequests,
+    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
+    InFlightRequests,
 };
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -60,6 +61,7 @@ pub struct ProducerOptions {
     /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more
     /// partitions.
     pub metadata_max_age_ms: u64,
+    pub environment: ClientEnvironment,
 }
 
 impl Default for ProducerOptions {
@@ -77,7 +79,16 @@ impl Default for ProducerOptions {
             creates_topics: true,
             pins_topic_ids: false,
             metadata_max_age_ms: 300_000,
+            environment: ClientEnvironment::Tcp,
         }
+    }
+}
+
+impl ProducerOptions {
+    /// Whether a record counts once it is written to the socket. A simulated network takes it at
+    /// once.
+    pub fn waits_for_socket(&self) -> bool {
+        self.acks == 0 && self.environment == ClientEnvironment::Tcp
     }
 }
 
@@ -267,6 +278,11 @@ impl Producer {
         }
     }
 
+    /// Sets what it runs on, before its first record.
+    pub fn set_environment(&mut self, environment: ClientEnvironment) {
+        self.options.environment = environment;
+    }
+
     /// Adds a record, and returns the number for its [`DeliveryReport`].
     pub fn send(&mut self, now_ms: u64, record: ProducerRecord) -> u64 {
         let ProducerRecord { topic, partition, key, value, headers, timestamp_ms } = record;
@@ -365,13 +381,16 @@ impl Producer {
         pending: ProducerRequestKind,
         expects_response: bool,
     ) {
-        self.calls.send(
-            output,
-            to,
-            request,
-            self.options.request_timeout_ms,
-            expects_response.then_some(pending),
-        );
+        let ProducerOptions { request_timeout_ms, delivery_timeout_ms, .. } = self.options;
+        if expects_response {
+            self.calls.send(output, to, request, request_timeout_ms, Some(pending));
+        } else if self.options.waits_for_socket() {
+            // On a slow line, a full socket takes nothing until much of its buffer has drained.
+            self.calls.send(output, to, request, delivery_timeout_ms, None);
+            self.calls.pending.insert(self.calls.last_id, pending);
+        } else {
+            self.calls.send(output, to, request, request_timeout_ms, None);
+        }
     }
 
     /// Moves waiting records to the queue of their partition: the requested one, that of their key,
@@ -459,6 +478,22 @@ impl Producer {
         self.producer = self.producer.and_then(next);
     }
 
+    fn is_idempotent(&self) -> bool {
+        self.options.acks == -1 && self.options.is_idempotent
+    }
+
+    /// The leader has lost the producer's state, as a broker before Kafka 2.5 does by retention.
+    /// The batch starts a new sequence, unless the broker has no log start offset because it no
+    /// longer leads (`TransactionManager.canRetry`).
+    fn on_unknown_producer_id(&mut self, partition: &TopicPartition, log_start_offset: i64) {
+        let Some(queue) = self.queues.get_mut(partition) else { return };
+        queue.last_error = Some(ErrorCode::UnknownProducerId);
+        queue.is_sequence_lost = log_start_offset >= 0;
+        if queue.is_sequence_lost && queue.producer == self.producer {
+            self.bump_epoch();
+        }
+    }
+
     fn on_metadata(&mut self, response: &Response) {
         let addresses = self.metadata.update(response);
         self.brokers = addresses.iter().map(|(broker, _, _)| *broker).collect();
@@ -536,7 +571,7 @@ impl Producer {
                 expects_response,
             );
 
-            if expects_response {
+            if expects_response || self.options.waits_for_socket() {
                 self.busy_brokers.push(leader);
                 for partition in &partitions {
                     let queue = self.queues.get_mut(partition).expect("the partition has a queue");
@@ -684,7 +719,7 @@ impl Producer {
                     ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
                         self.complete_batch(&partition, Ok(part.base_offset))
                     }
-                    error if is_retriable(error) => {
+                    error if self.options.environment.retries_produce(error) => {
                         let leader = part.current_leader.leader_id.0;
                         let is_hinted = leader >= 0
                             && self.metadata.apply_leader_hint(
@@ -701,6 +736,13 @@ impl Producer {
                     ErrorCode::OutOfOrderSequenceNumber => {
                         self.on_out_of_order(&partition);
                         self.needs_metadata = true;
+                        self.schedule_retry(now_ms, &partition, true);
+                    }
+                    ErrorCode::UnknownProducerId
+                        if self.is_idempotent()
+                            && self.options.environment == ClientEnvironment::Tcp =>
+                    {
+                        self.on_unknown_producer_id(&partition, part.log_start_offset);
                         self.schedule_retry(now_ms, &partition, true);
                     }
                     ErrorCode::MessageTooLarge
@@ -744,7 +786,7 @@ impl Client for Producer {
         let has_metadata_request = has_in_flight(&ProducerRequestKind::Metadata);
         let has_id_request = has_in_flight(&ProducerRequestKind::ProducerId);
         let can_send = now_ms >= self.not_before_ms;
-        if self.options.acks == -1 && self.options.is_idempotent && self.producer.is_none() {
+        if self.is_idempotent() && self.producer.is_none() {
             if !has_id_request && can_send {
                 // The crate's default is an empty name, which brokers refuse: no name is no
                 // transactions.
@@ -837,6 +879,9 @@ impl Client for Producer {
                 self.for_each_queue(&partitions, |queue| queue.restore_sent_batch(call));
 
                 match result {
+                    ClientRequestResult::Response(_) if self.options.acks == 0 => {
+                        partitions.iter().for_each(|sent| self.complete_batch(sent, Ok(-1)));
+                    }
                     ClientRequestResult::Response(response) => {
                         self.throttled.on_response(now_ms, leader, &response);
                         self.on_produce_response(now_ms, &partitions, &response);

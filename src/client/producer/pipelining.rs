@@ -60,8 +60,7 @@ impl PartitionSendQueue {
 impl Producer {
     /// How many Produce requests can be in flight to one broker.
     pub(super) fn max_in_flight(&self) -> usize {
-        let is_idempotent = self.options.acks == -1 && self.options.is_idempotent;
-        if is_idempotent { 1 } else { self.options.max_in_flight.max(1) }
+        if self.is_idempotent() { 1 } else { self.options.max_in_flight.max(1) }
     }
 
     pub(super) fn for_each_queue(

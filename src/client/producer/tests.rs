@@ -310,3 +310,29 @@ fn an_authorization_error_fails_at_once_and_an_election_is_retried() {
     assert_eq!(refused_with(error), [Err(DeliveryError::Rejected(error))]);
     assert_eq!(refused_with(ErrorCode::CoordinatorLoadInProgress), []);
 }
+
+#[test]
+fn a_producer_that_the_leader_has_forgotten_starts_a_new_epoch() {
+    for (environment, log_start, repeated) in [
+        (ClientEnvironment::Tcp, 40, Some((1, 0))),
+        (ClientEnvironment::Tcp, -1, Some((0, 0))),
+        (ClientEnvironment::Simulated, 40, None),
+    ] {
+        let (mut producer, call) =
+            ready_producer(ProducerOptions { environment, ..Default::default() });
+        let part = PartitionProduceResponse::default()
+            .with_error_code(ErrorCode::UnknownProducerId.code())
+            .with_log_start_offset(log_start);
+        let topic = TopicProduceResponse::default()
+            .with_name(to_topic_name("t"))
+            .with_partition_responses(vec![part]);
+        respond(
+            &mut producer,
+            0,
+            &call,
+            ProduceResponse::default().with_responses(vec![topic]).into(),
+        );
+
+        assert_eq!(producer.poll(100).requests.first().map(epoch_and_sequence), repeated);
+    }
+}

@@ -155,11 +155,7 @@ fn list_offset(
         replica.readable_end(request.isolation_level == 1)
     };
 
-    // A new leader's high watermark may be below one that clients have already seen, until it
-    // reaches the start of the leader's epoch (KIP-207).
-    let epoch_start = replica.as_leader().map_or(0, |leader| leader.epoch_start);
-    // Not the last stable offset: a transaction may be open since an earlier epoch.
-    let is_behind = !is_debugging && epoch_start > replica.high_watermark;
+    let is_behind = !is_debugging && replica.is_high_watermark_behind();
     let not_yet =
         if version >= 5 { ErrorCode::OffsetNotAvailable } else { ErrorCode::LeaderNotAvailable };
 

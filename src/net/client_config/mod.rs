@@ -184,6 +184,27 @@ impl ClientProperties {
             .collect()
     }
 
+    /// The warning for a command that writes records, if a setting places keys in another way.
+    pub fn partitioner_warning(&self) -> Option<String> {
+        const JAVA_DEFAULT: &str = "org.apache.kafka.clients.producer.internals.DefaultPartitioner";
+        // Each setting, with the values that place keys as we do.
+        const SETTINGS: [(&str, &[&str]); 4] = [
+            ("partitioner", &["murmur2", "murmur2_random"]),
+            ("topic.partitioner", &["murmur2", "murmur2_random"]),
+            ("partitioner.class", &[JAVA_DEFAULT, "null"]),
+            ("partitioner.ignore.keys", &["false"]),
+        ];
+
+        let (key, _) = SETTINGS.iter().find(|(key, same)| {
+            self.get(key).is_some_and(|value| !value.is_empty() && !same.contains(&value))
+        })?;
+        Some(format!(
+            "{} is ignored: keys are placed by murmur2, as in Kafka's Java client, so a record or \
+             tombstone may miss the partition that has its key",
+            self.property_location(key)
+        ))
+    }
+
     fn warning_for(&self, key: &str, value: &ClientPropertyValue) -> Option<String> {
         match keys::classify_property(key) {
             ClientPropertySupport::Unknown => {

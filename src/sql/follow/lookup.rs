@@ -4,22 +4,21 @@
 
 use super::super::context::SqlContext;
 use super::super::decoding::{self, KeyOrValue};
+use super::super::monitor::SqlQueryProgressHandle;
 use super::super::range::TopicScanRange;
 use super::super::statement::{quote_identifier, sqlite_error_message};
 use super::super::topic_reader::PartitionOffsetRanges;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
-use kafkarium_net::TcpClientDriver;
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::records::Record;
+use kafkarium_tasks::transfer::reader::PartitionReader;
 use rusqlite::{Connection, params};
-use std::time::Duration;
+use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 
 /// The most fetch responses that are buffered.
 const CHANNEL_CAPACITY: usize = 4;
-/// How long one poll may wait.
-const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A table with the latest value of each key of a compacted topic.
 #[derive(Debug)]
@@ -40,21 +39,26 @@ async fn follow_topic_updates(
     config: ConnectionConfig,
     ends: PartitionOffsetRanges,
     updates: mpsc::Sender<Result<Vec<ConsumerRecord>, String>>,
+    monitor: Arc<SqlQueryProgressHandle>,
 ) {
-    let options =
-        ConsumerOptions { read_committed: true, follows: true, ..ConsumerOptions::default() };
-    let mut driver = TcpClientDriver::from_config(Consumer::new_unassigned(options), config);
+    let options = ConsumerOptions {
+        read_committed: true,
+        follows: true,
+        reports_gaps: true,
+        ..ConsumerOptions::default()
+    };
+    let mut reader = PartitionReader::new(options, config);
     for (partition, (_, end)) in ends {
-        driver.client.assign(partition, StartOffset::Offset(end), -1);
+        reader.consumer().assign(partition, StartOffset::Offset(end), -1);
     }
 
     loop {
-        driver.step(POLL_TIMEOUT).await;
-        let records = driver.client.take_records();
-        let update = match driver.client.take_errors().into_iter().next() {
-            Some(error) => Err(error.message),
-            None if records.is_empty() => continue,
-            None => Ok(records),
+        let result = reader.step().await.map(|gaps| monitor.add_gaps(gaps));
+        let records = reader.consumer().take_records();
+        let update = match result {
+            Err(failure) => Err(failure.to_text()),
+            Ok(()) if records.is_empty() => continue,
+            Ok(()) => Ok(records),
         };
 
         let is_over = update.is_err();
@@ -83,7 +87,12 @@ impl CompactedTopicTable {
         let (sender, updates) = mpsc::channel(CHANNEL_CAPACITY);
         let task = shared
             .runtime
-            .spawn(follow_topic_updates(shared.config.clone(), shared.offset_bounds(topic), sender))
+            .spawn(follow_topic_updates(
+                shared.config.clone(),
+                shared.offset_bounds(topic),
+                sender,
+                Arc::clone(&shared.monitor),
+            ))
             .abort_handle();
         let lookup = CompactedTopicTable { topic: topic.to_owned(), updates, task };
 

@@ -115,6 +115,7 @@ impl SqlSession {
                 }
                 StreamQueryPollResult::Restart(reason) => return Ok(Some(reason)),
             }
+            self.shared.monitor.add_gaps(processor.take_gaps());
             on_progress(*progress, None);
 
             // After the user has ended the query, only the open transaction is completed.

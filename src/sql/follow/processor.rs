@@ -7,7 +7,7 @@
 //!
 //! Not here: the processing of a record.
 
-use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy, ReadGap};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
@@ -150,6 +150,7 @@ impl SqlTransactionalProcessor {
         let consumer_options = ConsumerOptions {
             read_committed: true,
             follows: true,
+            reports_gaps: true,
             reset,
             ..ConsumerOptions::default()
         };
@@ -189,6 +190,10 @@ impl SqlTransactionalProcessor {
         tokio::select! {
             () = self.source.step(POLL_TIMEOUT) => {}
             () = self.target.step(POLL_TIMEOUT), if in_transaction => {}
+        }
+        if let Some(error) = self.source.other_cluster_error().or(self.target.other_cluster_error())
+        {
+            return Err(error.to_string());
         }
 
         let events = self.source.client.take_events();
@@ -342,6 +347,16 @@ impl SqlTransactionalProcessor {
         Ok(())
     }
 
+    /// The gaps since the last call. It drops the waiting records of a topic that was replaced.
+    pub(crate) fn take_gaps(&mut self) -> Vec<ReadGap> {
+        let gaps = self.source.client.take_gaps();
+        if gaps.iter().any(|gap| matches!(gap, ReadGap::TopicRecreated(_))) {
+            self.waiting.clear();
+            self.waiting_bytes = 0;
+        }
+        gaps
+    }
+
     /// Whether a transaction is in progress.
     pub(crate) fn has_open_transaction(&self) -> bool {
         self.target.client.has_transaction()
@@ -351,7 +366,9 @@ impl SqlTransactionalProcessor {
     pub(crate) async fn leave_group(&mut self) {
         let now_ms = self.source.now_ms();
         self.source.client.leave(now_ms, LEAVE_TIMEOUT_MS);
-        while !self.source.client.member().has_left_or_failed() {
+        while !self.source.client.member().has_left_or_failed()
+            && self.source.other_cluster_error().is_none()
+        {
             self.source.step(POLL_TIMEOUT).await;
         }
     }

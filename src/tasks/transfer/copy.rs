@@ -3,6 +3,7 @@
 //! Invariant: the amount of data between reading and writing is bounded, however slow the other
 //! cluster is.
 
+use super::reader::PartitionReader;
 use super::{
     CopyOrResendOutcome, DRAIN_TIMEOUT, POLL_TIMEOUT, new_transfer_producer, outcome_after_abort,
 };
@@ -62,8 +63,7 @@ pub async fn run_copy(
     is_ending: &AtomicBool,
     on_progress: &mut dyn FnMut(&TopicCopier),
 ) -> CopyOrResendOutcome {
-    let mut source =
-        TcpClientDriver::from_config(new_source_consumer(copier), options.from.clone());
+    let mut source = open_source(copier, options.from.clone());
     let mut target = TcpClientDriver::from_config(
         new_transfer_producer(&options.transactional_id),
         options.to.clone(),
@@ -87,21 +87,25 @@ pub async fn run_copy(
         }
 
         let has_capacity = copier.buffered_bytes() < READ_AHEAD_BYTES;
+        let mut failure = None;
         tokio::select! {
-            () = source.step(POLL_TIMEOUT), if has_capacity => {}
+            result = source.step(), if has_capacity => failure = result.err(),
             () = target.step(POLL_TIMEOUT), if had_transaction => {}
             else => tokio::time::sleep(LINGER).await,
         }
 
-        pass_batches_to_copier(&mut source.client, copier);
-        if let Some(error) = source.client.take_errors().into_iter().next() {
+        pass_batches_to_copier(source.consumer(), copier);
+        if let Some(error) = target.other_cluster_error() {
+            return CopyOrResendOutcome::Failed(error.to_string());
+        }
+        if let Some(error) = failure {
             return match error.code() {
                 // A new run finds out which records are gone, or that the topic was created again.
-                Some(ErrorCode::OffsetOutOfRange) => CopyOrResendOutcome::Aborted(error.message),
+                Some(ErrorCode::OffsetOutOfRange) => CopyOrResendOutcome::Aborted(error.to_text()),
                 Some(code) if is_authorization_error(code) => {
-                    CopyOrResendOutcome::Denied(error.message)
+                    CopyOrResendOutcome::Denied(error.to_text())
                 }
-                _ => CopyOrResendOutcome::Failed(error.message),
+                _ => CopyOrResendOutcome::Failed(error.to_text()),
             };
         }
 
@@ -176,8 +180,8 @@ fn describe_oversized_batch(
     })
 }
 
-/// A consumer of everything that is not done yet.
-fn new_source_consumer(copier: &TopicCopier) -> Consumer {
+/// A reader of everything that is not done yet.
+fn open_source(copier: &TopicCopier, config: ConnectionConfig) -> PartitionReader {
     let reset = OffsetResetStrategy::Fail;
     let consumer_options = ConsumerOptions {
         read_committed: true,
@@ -186,12 +190,13 @@ fn new_source_consumer(copier: &TopicCopier) -> Consumer {
         reset,
         ..ConsumerOptions::default()
     };
-    let mut consumer = Consumer::new_unassigned(consumer_options);
+    let mut reader = PartitionReader::new(consumer_options, config);
+    let consumer = reader.consumer();
     for (from, partition) in copier.partition_copies().filter(|(_, partition)| !partition.is_done())
     {
         consumer.assign(from.clone(), StartOffset::Offset(partition.progress.next_offset), -1);
     }
-    consumer
+    reader
 }
 
 /// Takes what was read, and reads no more of what was read to its end.

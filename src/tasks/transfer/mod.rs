@@ -7,6 +7,7 @@
 //! Not here: preparations (`kafkarium_admin`), and output.
 
 pub mod copy;
+pub mod reader;
 pub mod resend;
 
 use kafkarium_admin::permissions::is_authorization_error;

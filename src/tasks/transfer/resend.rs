@@ -4,13 +4,15 @@
 //! metadata has the ranges of sent offsets. A record without an original topic is counted, and not
 //! sent.
 
+use super::reader::PartitionReader;
 use super::{
     CopyOrResendOutcome, DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, detailed_outcome_after_abort,
     find_largest_record, new_transfer_producer,
 };
 use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
-use kafkarium_client::ConsumerError;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
+use kafkarium_client::consumer::{
+    Consumer, ConsumerOptions, ConsumerRecord, EndOffsetRule, ReadGaps, StartOffset,
+};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, ResentDeadLetterOffsets, is_error_header};
 use kafkarium_client::member::OffsetAndEpoch;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
@@ -92,6 +94,8 @@ pub struct DeadLetterResendStats {
     /// Records without an original topic in their headers, or whose topic no longer exists: a
     /// message about the first one, and their number.
     pub without_origin: Option<(String, u64)>,
+    /// The dead letters that were deleted before they were read.
+    pub gaps: ReadGaps,
 }
 
 /// The state of a running resend.
@@ -123,12 +127,18 @@ pub async fn run_resend(
     is_ending: &AtomicBool,
     on_sent: &mut dyn FnMut(&ResentDeadLetter) -> bool,
 ) -> CopyOrResendOutcome {
-    let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
-    let mut source =
-        TcpClientDriver::from_config(Consumer::new_unassigned(options), config.connection.clone());
+    let options = ConsumerOptions {
+        read_committed: true,
+        end_rule: EndOffsetRule::Listed,
+        reports_gaps: true,
+        ..ConsumerOptions::default()
+    };
+    let mut source = PartitionReader::new(options, config.connection.clone());
     for (partition, progress) in &partitions {
         if progress.done.before < progress.end {
-            source.client.assign(partition.clone(), StartOffset::Offset(progress.done.before), -1);
+            let consumer = source.consumer();
+            consumer.set_listed_end(partition.clone(), progress.end);
+            consumer.assign(partition.clone(), StartOffset::Offset(progress.done.before), -1);
         }
     }
     let mut target = TcpClientDriver::from_config(
@@ -169,23 +179,25 @@ pub async fn run_resend(
                     }
                     continue;
                 }
-                Ok(None) if resender.is_done(&source.client) => break CopyOrResendOutcome::Done,
+                Ok(None) if resender.is_done(source.consumer()) => break CopyOrResendOutcome::Done,
                 Ok(None) => {}
                 Err(reason) => break CopyOrResendOutcome::Failed(reason),
             }
         }
 
         // The consumer reads at most ten transactions ahead.
+        let has_capacity = resender.waiting.len() < 10 * TXN_RECORDS_MAX;
         tokio::select! {
-            () = source.step(POLL_TIMEOUT), if resender.waiting.len() < 10 * TXN_RECORDS_MAX => {}
+            result = source.step(), if has_capacity => match result {
+                Ok(gaps) => resender.stats.gaps.extend(gaps),
+                Err(failure) => break CopyOrResendOutcome::Failed(failure.to_text()),
+            },
             () = target.step(POLL_TIMEOUT), if is_busy => {}
             else => tokio::task::yield_now().await,
         }
-        resender.waiting.extend(source.client.take_records());
-        if let Some(ConsumerError { message: reason, .. }) =
-            source.client.take_errors().into_iter().next()
-        {
-            break CopyOrResendOutcome::Failed(reason);
+        resender.waiting.extend(source.consumer().take_records());
+        if let Some(error) = target.other_cluster_error() {
+            break CopyOrResendOutcome::Failed(error.to_string());
         }
 
         match target.client.take_outcome() {
@@ -236,11 +248,7 @@ impl<'a> DeadLetterResender<'a> {
         if self.stats.sent >= self.config.max_records {
             return true;
         }
-        self.waiting.is_empty()
-            && self.partitions.iter().all(|(partition, progress)| {
-                let read_to = consumer.position(partition).map_or(-1, |(next, _)| next);
-                progress.done.before.max(read_to).max(self.checked_to[partition]) >= progress.end
-            })
+        self.waiting.is_empty() && (consumer.is_at_end() || consumer.positions().next().is_none())
     }
 
     /// The next transaction, and the metadata to commit with it. `None` if there is nothing to

@@ -9,16 +9,20 @@
 
 use super::read_bounds::{EndOffsetLookup, ReadEnd};
 use super::read_warnings::ReadWarnings;
-use super::stall::StallTimer;
 use super::topic_lookup::TopicLookup;
 use super::{CHECK_INTERVAL_MS, JobFailure, JobOutcome, RecordSink};
 use crate::COMMAND_TIMEOUT;
 use crate::any_consumer::AnyConsumer;
+use crate::stall::StallTimer;
 use kafkarium_base::time::Instant;
-use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, FetchedBatch, StartOffset};
+use kafkarium_client::consumer::{
+    ConsumerOptions, ConsumerRecord, EndOffsetRule, FetchedBatch, ReadGap, ReadGaps, StartOffset,
+};
 use kafkarium_client::member::GroupMemberClientEvent;
 use kafkarium_client::metadata::{INTERACTIVE_MAX_AGE_MS, TopicPartition};
-use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
+use kafkarium_client::{
+    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
+};
 use kafkarium_command::positions::{ConsumeEndPosition, NumericTime};
 use kafkarium_command::record_filter::{RecordFilter, UnseenFields};
 use kafkarium_command::values::ConsumeStartPosition;
@@ -35,6 +39,8 @@ const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// A job that follows until a time waits this much longer for the records of that time.
 const LATE_RECORDS_WAIT: Duration = Duration::from_secs(1);
+/// How long a member that has ended waits for its sink to deliver the rest of a record.
+const LAST_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 /// `fetch.max.bytes`. A job holds one response of each broker.
 const FETCH_BYTES_MAX: u32 = 4 << 20;
 /// The same for a member of a group, which decodes a whole response at once.
@@ -43,7 +49,8 @@ const GROUP_FETCH_BYTES_MAX: u32 = 1 << 20;
 /// When a read ends, unless it reaches its largest number of records first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadUntil {
-    /// At the end of every partition.
+    /// At the end that every partition had when the read began. In the simulator, where no sink is
+    /// slow, at the end of its last fetch.
     End,
     /// When no record has arrived for [`ConsumeJobOptions::stall_timeout`].
     Idle,
@@ -75,6 +82,8 @@ pub struct ConsumeJobOptions {
     pub stall_timeout: Duration,
     /// Whether a rebalance of its group may take longer than that.
     pub waits_for_rebalance: bool,
+    /// Whether a gap makes the job incomplete. If not, it is a warning.
+    pub fails_at_gap: bool,
 }
 
 impl ConsumeJobOptions {
@@ -92,6 +101,7 @@ impl ConsumeJobOptions {
             wall_ms: 0,
             stall_timeout: COMMAND_TIMEOUT,
             waits_for_rebalance: false,
+            fails_at_gap: true,
         }
     }
 
@@ -150,16 +160,42 @@ impl ConsumeJobOptions {
             within: consume.within,
             wall_ms,
             waits_for_rebalance: can_wait,
+            fails_at_gap: consume.membership.group.is_none() && !consume.follow && !starts_at_end,
             ..ConsumeJobOptions::new(&consume.topic, consumer)
         })
+    }
+
+    /// The same options for the simulator. The job then lists no end offsets before
+    /// [`ConsumeJob::confirm_end_offsets`], because lessons depend on the times of its requests.
+    pub fn simulated(mut self) -> ConsumeJobOptions {
+        self.consumer.environment = ClientEnvironment::Simulated;
+        self
+    }
+
+    fn is_simulated(&self) -> bool {
+        self.consumer.environment == ClientEnvironment::Simulated
+    }
+
+    fn follows(&self) -> bool {
+        matches!(self.until, ReadUntil::Idle | ReadUntil::Interrupted)
     }
 
     /// The options that the job's consumer gets.
     fn for_consumer(&self) -> ConsumerOptions {
         let has_group = self.membership.group.is_some();
+        let is_endless = self.end.is_none() && self.within.is_none();
+        let end_rule = match self.until {
+            _ if self.is_simulated() => self.consumer.end_rule,
+            ReadUntil::End => EndOffsetRule::Listed,
+            ReadUntil::Interrupted if is_endless => EndOffsetRule::LastFetched,
+            _ => EndOffsetRule::AtLeastListed,
+        };
+
         ConsumerOptions {
+            end_rule,
+            reports_gaps: true,
             raw_batches: !has_group,
-            follows: matches!(self.until, ReadUntil::Idle | ReadUntil::Interrupted),
+            follows: self.follows(),
             max_bytes: if has_group { GROUP_FETCH_BYTES_MAX } else { FETCH_BYTES_MAX },
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
             ..self.consumer.clone()
@@ -207,6 +243,16 @@ fn to_start_offset(from: ConsumeStartPosition, wall_ms: i64) -> StartOffset {
     }
 }
 
+/// Whether the sink of a member keeps up with it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum SinkState {
+    Ready,
+    /// It has delivered its records, and takes no more for now.
+    Blocked,
+    /// It has not delivered all of its records yet.
+    Flushing,
+}
+
 /// Reads the records of a topic into a sink.
 ///
 /// Its driver runs it as a [`Client`] and calls [`deliver_records`](ConsumeJob::deliver_records) in
@@ -222,6 +268,12 @@ pub struct ConsumeJob<K> {
     /// The partitions that have reached [`ConsumeJobOptions::end`].
     ended: BTreeSet<TopicPartition>,
     warnings: ReadWarnings,
+    /// The gaps that are not reported yet, and the partitions of all gaps.
+    gaps: ReadGaps,
+    gap_partitions: BTreeSet<i32>,
+    sink_state: SinkState,
+    /// When it leaves its group at the latest, if it has ended while its sink was flushing.
+    leave_at: Option<Instant>,
     unseen_fields: UnseenFields,
     stall: StallTimer,
     scanned: u64,
@@ -257,6 +309,10 @@ impl<K: RecordSink> ConsumeJob<K> {
             end_lookup,
             ended: BTreeSet::new(),
             warnings: ReadWarnings::default(),
+            gaps: ReadGaps::default(),
+            gap_partitions: BTreeSet::new(),
+            sink_state: SinkState::Ready,
+            leave_at: None,
             unseen_fields: options.filter.unseen_fields(),
             options,
             stall: StallTimer::default(),
@@ -290,6 +346,9 @@ impl<K: RecordSink> ConsumeJob<K> {
         let ConsumeJobOptions { topic, consumer, filter, membership, .. } = &self.options;
         let mut warnings = filter.warnings().to_vec();
         warnings.extend(self.warnings.of_positions(topic, consumer.start));
+        if self.outcome.is_some() {
+            warnings.extend(self.gaps.to_text());
+        }
 
         if self.scanned > 0 && self.outcome == Some(JobOutcome::Complete) {
             warnings.extend(self.unseen_fields.warning());
@@ -300,6 +359,25 @@ impl<K: RecordSink> ConsumeJob<K> {
             warnings.push(format!("{group} also moves past the records that --where leaves out"));
         }
         warnings
+    }
+
+    /// The warning of the gaps since the last call, unless they make the job fail.
+    pub fn take_gap_warning(&mut self) -> Option<String> {
+        if self.options.fails_at_gap {
+            return None;
+        }
+        std::mem::take(&mut self.gaps).to_text()
+    }
+
+    /// Makes a simulated job ask the leaders for the end offsets, as every other job does.
+    pub fn confirm_end_offsets(&mut self) {
+        let rule = EndOffsetRule::AtLeastListed;
+        self.options.consumer.end_rule = rule;
+        match &mut self.consumer {
+            AnyConsumer::Standalone(consumer) => consumer.set_end_rule(rule),
+            AnyConsumer::Group(consumer) => consumer.set_end_rule(rule),
+            AnyConsumer::Share(_) => {}
+        }
     }
 
     /// Whether it has fetched records of aborted or open transactions, and does not leave them out.
@@ -319,7 +397,9 @@ impl<K: RecordSink> ConsumeJob<K> {
 
     /// Whether every partition is read to its last known end.
     pub fn is_at_end(&self) -> bool {
-        self.consumer.is_at_end() && self.unfinished.is_empty()
+        self.consumer.is_at_end()
+            && self.unfinished.is_empty()
+            && self.sink_state != SinkState::Flushing
     }
 
     /// When its driver has to run it next.
@@ -334,7 +414,7 @@ impl<K: RecordSink> ConsumeJob<K> {
 
     /// Whether its group, if it has one, has the offsets of all delivered records.
     pub fn all_offsets_committed(&self) -> bool {
-        self.consumer.all_offsets_committed()
+        self.consumer.all_offsets_committed() && self.sink_state != SinkState::Flushing
     }
 
     /// Stops reading. That is a success only if the job waits for new records without an end.
@@ -362,14 +442,73 @@ impl<K: RecordSink> ConsumeJob<K> {
         {
             self.end(now, outcome);
         }
+
+        if let Some(leave_at) = self.leave_at
+            && (self.flush_sink() != Continue(false) || now >= leave_at)
+        {
+            self.leave_at = None;
+            self.consumer.leave(now.as_millis());
+        }
+        if self.sink_state != SinkState::Ready
+            && (self.outcome.is_none() || self.leave_at.is_some())
+        {
+            // The sink itself waits a moment for its reader.
+            self.check_at = now;
+        }
     }
 
     fn end(&mut self, now: Instant, outcome: JobOutcome) {
-        if self.outcome.is_none() {
-            self.outcome = Some(outcome);
-            self.consumer.leave(now.as_millis());
-            self.check_at = now.plus_millis(1);
+        if self.outcome.is_some() {
+            return;
         }
+
+        let is_success = matches!(outcome, JobOutcome::Complete | JobOutcome::AtLimit);
+        let failure = if is_success { self.take_gap_failure() } else { None };
+        self.outcome = Some(failure.unwrap_or(outcome));
+        self.check_at = now.plus_millis(1);
+
+        if self.sink_state == SinkState::Flushing {
+            self.leave_at = Some(now + LAST_FLUSH_TIMEOUT);
+        } else {
+            self.consumer.leave(now.as_millis());
+        }
+    }
+
+    /// The outcome of a job that fails because it has missed records.
+    fn take_gap_failure(&mut self) -> Option<JobOutcome> {
+        if !self.options.fails_at_gap || self.gap_partitions.is_empty() {
+            return None;
+        }
+
+        let cause = JobFailure::Gap(std::mem::take(&mut self.gaps).to_text()?);
+        let partitions = self.gap_partitions.iter().copied().collect();
+        Some(JobOutcome::Incomplete { partitions, cause })
+    }
+
+    /// Keeps the consumer's gaps within the job's bounds. Ends a read to the end of a topic that
+    /// another one has replaced.
+    fn collect_gaps(&mut self) -> ControlFlow<JobOutcome> {
+        for mut gap in self.consumer.take_gaps() {
+            match &mut gap {
+                ReadGap::Deleted(partition, offsets) => {
+                    if let Some(ReadEnd::Offset(end)) = self.options.end {
+                        offsets.end = offsets.end.min(end);
+                    }
+                    if offsets.is_empty() || self.ended.contains(partition) {
+                        continue;
+                    }
+                    self.gap_partitions.insert(partition.partition);
+                }
+                ReadGap::TopicRecreated(_) => {
+                    if self.options.fails_at_gap && self.options.until == ReadUntil::End {
+                        return Break(self.incomplete(JobFailure::Gap(gap.to_string())));
+                    }
+                    self.ended.clear();
+                }
+            }
+            self.gaps.extend([gap]);
+        }
+        Continue(())
     }
 
     fn incomplete(&self, cause: JobFailure) -> JobOutcome {
@@ -386,10 +525,8 @@ impl<K: RecordSink> ConsumeJob<K> {
     fn advance(&mut self, now: Instant) -> ControlFlow<JobOutcome> {
         self.resolve_numbers();
         let scanned_before = self.scanned;
-        let written = self.write_fetched();
-        self.sink.flush()?;
-        written?;
-        self.consumer.mark_processed();
+        self.feed_sink()?;
+        self.collect_gaps()?;
         self.revoke_ended();
 
         // New records in finished partitions must not hide that another one is stalled. A share
@@ -398,6 +535,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         let is_share_member = matches!(self.consumer, AnyConsumer::Share(_));
         let unfinished = self.find_unfinished();
         let has_progress = unfinished != self.unfinished
+            || self.sink_state != SinkState::Ready
             || (has_records && (is_share_member || self.options.until == ReadUntil::Idle));
         self.unfinished = unfinished;
         self.has_reached_end |= self.is_at_end();
@@ -476,9 +614,52 @@ impl<K: RecordSink> ConsumeJob<K> {
 
     /// Stops fetching the partitions that have ended. New metadata assigns them again.
     fn revoke_ended(&mut self) {
-        if let AnyConsumer::Standalone(consumer) = &mut self.consumer {
-            self.ended.iter().for_each(|partition| consumer.revoke(partition));
+        let AnyConsumer::Standalone(consumer) = &mut self.consumer else { return };
+
+        // The last offset may have no record, as at a transaction marker, and none need follow.
+        if let Some(ReadEnd::Offset(until)) = self.options.end
+            && self.options.follows()
+        {
+            let passed =
+                consumer.positions().filter(|(_, next, end)| *end >= 0 && *next >= Some(until));
+            self.ended.extend(passed.map(|(partition, ..)| partition.clone()));
         }
+        self.ended.iter().for_each(|partition| consumer.revoke(partition));
+    }
+
+    /// Gives the sink as many records as it takes. A member fetches no more while it takes none.
+    fn feed_sink(&mut self) -> ControlFlow<JobOutcome> {
+        if self.sink_state == SinkState::Flushing && !self.flush_sink()? {
+            return Continue(());
+        }
+
+        self.sink_state = SinkState::Ready;
+        if let Break(outcome) = self.write_fetched() {
+            self.sink.flush()?;
+            return Break(outcome);
+        }
+        self.flush_sink()?;
+
+        if let AnyConsumer::Group(consumer) = &mut self.consumer {
+            consumer.set_paused(self.sink_state != SinkState::Ready);
+            consumer.set_processing(self.sink_state == SinkState::Flushing);
+        }
+        Continue(())
+    }
+
+    /// Returns whether the sink has delivered all of its records, which can be committed then.
+    fn flush_sink(&mut self) -> ControlFlow<JobOutcome, bool> {
+        if self.sink_state == SinkState::Flushing {
+            self.sink_state = SinkState::Ready;
+        }
+
+        let is_flushed = self.sink.flush()?;
+        if is_flushed {
+            self.consumer.mark_processed();
+        } else {
+            self.sink_state = SinkState::Flushing;
+        }
+        Continue(is_flushed)
     }
 
     /// How many more records the sink may get.
@@ -497,12 +678,27 @@ impl<K: RecordSink> ConsumeJob<K> {
         // A member commits what it takes, so it takes no more than it needs.
         loop {
             let wanted = usize::try_from(self.wanted_count()).unwrap_or(usize::MAX);
-            let records = self.consumer.take_records(wanted);
+            let capacity = self.sink.capacity()?;
+            if capacity == 0 {
+                self.sink_state = SinkState::Blocked;
+                break;
+            }
+
+            let records = match &mut self.consumer {
+                AnyConsumer::Group(consumer) => consumer.pop_records(wanted.min(capacity)),
+                // A member of a share group acquires only a few records at a time.
+                other => other.take_records(wanted),
+            };
             if records.is_empty() {
-                return Continue(());
+                break;
             }
             records.iter().try_for_each(|record| self.write_record(record))?;
         }
+
+        if let AnyConsumer::Group(consumer) = &mut self.consumer {
+            consumer.store_positions();
+        }
+        Continue(())
     }
 
     /// Decodes a batch one record at a time, and delivers those within the job's bounds.
@@ -587,7 +783,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         if let Some(error) = self.consumer.take_errors().into_iter().next() {
             return Break(self.incomplete(JobFailure::Consumer(error)));
         }
-        if self.selected >= self.options.max_records {
+        if self.selected >= self.options.max_records && self.sink_state != SinkState::Flushing {
             return Break(JobOutcome::AtLimit);
         }
         if self.sink.is_full() {
@@ -647,7 +843,12 @@ impl<K: RecordSink> ConsumeJob<K> {
         if self.is_at_end() || self.consumer.has_empty_assignment() {
             return Break(JobOutcome::AtLimit);
         }
-        Break(self.incomplete(of_group.unwrap_or(JobFailure::NoLeader)))
+        let cause = match of_group {
+            Some(cause) => cause,
+            None if self.options.is_simulated() => JobFailure::NoLeader,
+            None => self.stall.cause(),
+        };
+        Break(self.incomplete(cause))
     }
 
     /// Ends a job with [`ReadUntil::Count`].

@@ -17,7 +17,6 @@ mod replies;
 mod send_window;
 mod sink;
 mod source;
-mod stall;
 #[cfg(test)]
 mod tests;
 mod topic_lookup;

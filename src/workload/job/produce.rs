@@ -15,7 +15,7 @@ use kafkarium_base::time::Instant;
 use kafkarium_client::producer::{
     BatchDeliveryReport, DeliveryError, OutgoingRecord, Producer, ProducerOptions,
 };
-use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
+use kafkarium_client::{Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::{Entrance, ProduceRecordsCommandArgs};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -64,9 +64,13 @@ impl ProduceJobOptions {
         entrance: Entrance,
     ) -> ProduceJobOptions {
         let is_per_record = entrance.defaults().fails_records_one_by_one;
-        let (record_timeout, timeout) =
-            if is_per_record { (produce.within, None) } else { (None, produce.within) };
-        let delivery_timeout_ms = to_millis(record_timeout.unwrap_or(COMMAND_TIMEOUT));
+        let timeout = if is_per_record { None } else { produce.within };
+        let delivery_timeout_ms = to_millis(match produce.within {
+            Some(within) if is_per_record => within,
+            // No record expires before the whole job does.
+            Some(within) if within > COMMAND_TIMEOUT => within + COMMAND_TIMEOUT,
+            _ => COMMAND_TIMEOUT,
+        });
 
         ProduceJobOptions {
             topic: produce.topic.clone(),
@@ -78,6 +82,12 @@ impl ProduceJobOptions {
             transaction_timeout: produce.transaction_timeout,
         }
     }
+
+    /// The same options for the simulator.
+    pub fn simulated(mut self) -> ProduceJobOptions {
+        self.producer.environment = ClientEnvironment::Simulated;
+        self
+    }
 }
 
 /// How far a [`ProduceJob`] has got.
@@ -87,7 +97,7 @@ pub struct ProduceProgress {
     pub taken: u64,
     /// Whether those are all.
     pub is_source_finished: bool,
-    /// The acknowledged records; with `acks=0`, the sent ones.
+    /// The acknowledged records; with `acks=0`, those that are written to a socket.
     pub written: u64,
     /// The bytes of their keys and values.
     pub written_bytes: u64,
@@ -156,12 +166,17 @@ impl<S: RecordSource> ProduceJob<S> {
             ))),
             None => JobProducer::Plain(Box::new(Producer::new(options.producer.clone()))),
         };
+        let window = if options.producer.waits_for_socket() {
+            SendWindow::without_acknowledgements()
+        } else {
+            SendWindow::default()
+        };
 
         ProduceJob {
             source,
             options,
             producer,
-            window: SendWindow::default(),
+            window,
             progress: ProduceProgress::default(),
             started_at: now,
             next_record_at: now,

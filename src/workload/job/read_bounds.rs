@@ -1,6 +1,6 @@
 //! Where a read starts and ends in each partition: `--until`, and numbers that may be times.
 
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, EndOffsetRule, StartOffset};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_protocol::records::Record;
 use std::ops::Range;
@@ -33,8 +33,13 @@ impl EndOffsetLookup {
     pub(super) const REQUEST_IDS: Range<u64> = 1 << 62..1 << 63;
 
     pub(super) fn new(topic: &str, options: ConsumerOptions) -> EndOffsetLookup {
-        let options =
-            ConsumerOptions { start: StartOffset::Latest, read_committed: false, ..options };
+        let options = ConsumerOptions {
+            start: StartOffset::Latest,
+            read_committed: false,
+            end_rule: EndOffsetRule::LastFetched,
+            reports_gaps: false,
+            ..options
+        };
         EndOffsetLookup(Consumer::new(&[topic.to_owned()], options))
     }
 

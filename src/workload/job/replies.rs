@@ -24,7 +24,7 @@ impl JobFailure {
             JobFailure::TimedOut(timeout) => {
                 format!("not finished in {}", format_duration_arg(*timeout))
             }
-            JobFailure::External(reason) => reason.clone(),
+            JobFailure::External(reason) | JobFailure::Gap(reason) => reason.clone(),
             JobFailure::Delivery(failed) => failed.error.to_string(),
             JobFailure::UnknownTopic => "there is no such topic".to_owned(),
             JobFailure::Consumer(error) => error.message.clone(),
@@ -175,13 +175,16 @@ impl<K: RecordSink> ConsumeJob<K> {
         let text = failure.to_text();
         let cause = match failure {
             JobFailure::UnknownTopic => format!("there is no topic {topic}"),
+            JobFailure::Gap(_) => text,
             JobFailure::Consumer(error) if error.resource.as_deref() == Some(topic) => text,
             _ => format!("{topic}: {text}"),
         };
 
         let (has_progress, detail) = match failure {
             JobFailure::NoLeader => (true, last_error),
-            JobFailure::Interrupted | JobFailure::TimedOut(_) => (true, None),
+            JobFailure::Interrupted | JobFailure::TimedOut(_) | JobFailure::Gap(_) => (true, None),
+            // A new leader that does not know its end yet is as unavailable as a missing one.
+            _ if failure.code() == Some(ErrorCode::OffsetNotAvailable) => (true, None),
             JobFailure::SinkFull => (false, None),
             _ => (self.selected_count() > 0, None),
         };
@@ -190,9 +193,18 @@ impl<K: RecordSink> ConsumeJob<K> {
         }
 
         let read = format_counted_noun(self.selected_count(), "record");
-        let unfinished = format_unfinished(topic, partitions);
-        let detail = detail.map(|error| format!(". Last error: {error}")).unwrap_or_default();
-        let reason = format!("{cause}; read {read}{unfinished}{detail}");
+        let (cause, reason) = if let JobFailure::Gap(_) = failure {
+            // Lessons compare the cause, and the offsets of a gap differ between runs.
+            (
+                format!("{topic}: records were deleted during the read"),
+                format!("{cause}; read {read}"),
+            )
+        } else {
+            let unfinished = format_unfinished(topic, partitions);
+            let detail = detail.map(|error| format!(". Last error: {error}")).unwrap_or_default();
+            let reason = format!("{cause}; read {read}{unfinished}{detail}");
+            (cause, reason)
+        };
         let partial = PartialResult {
             text: format_records(topic, records),
             data: records.iter().map(record_to_json).collect(),

@@ -33,17 +33,23 @@ struct Segment {
 #[derive(Debug, Clone)]
 pub(super) struct SendWindow {
     size: usize,
+    size_max: usize,
     used: usize,
     segments: VecDeque<Segment>,
 }
 
 impl Default for SendWindow {
     fn default() -> SendWindow {
-        SendWindow { size: INITIAL_BYTES, used: 0, segments: VecDeque::new() }
+        SendWindow { size: INITIAL_BYTES, size_max: MAX_BYTES, used: 0, segments: VecDeque::new() }
     }
 }
 
 impl SendWindow {
+    /// A window that does not grow. A socket takes its first megabytes at once on any line.
+    pub(super) fn without_acknowledgements() -> SendWindow {
+        SendWindow { size_max: INITIAL_BYTES, ..SendWindow::default() }
+    }
+
     /// Whether another record may be sent, however large.
     pub(super) fn has_capacity(&self) -> bool {
         self.used < self.size
@@ -78,7 +84,7 @@ impl SendWindow {
 
             let latency_ms = now_ms - segment.sent_at_ms;
             if latency_ms <= FAST_ACK_MS {
-                self.size = (self.size + segment.bytes).min(MAX_BYTES);
+                self.size = (self.size + segment.bytes).min(self.size_max);
             } else if latency_ms > SLOW_ACK_MS {
                 self.size = self.size.saturating_sub(segment.bytes).max(MIN_BYTES);
             }

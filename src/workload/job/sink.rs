@@ -14,9 +14,16 @@ pub trait RecordSink {
     /// Takes a record that the job has selected.
     fn write(&mut self, record: &ConsumerRecord) -> ControlFlow<JobOutcome>;
 
-    /// Delivers the records that it has buffered. A member commits them only after this.
-    fn flush(&mut self) -> ControlFlow<JobOutcome> {
-        ControlFlow::Continue(())
+    /// How many records it takes now without blocking. A member asks before it takes any, so that
+    /// its heartbeats go on behind a slow pipe.
+    fn capacity(&mut self) -> ControlFlow<JobOutcome, usize> {
+        ControlFlow::Continue(usize::MAX)
+    }
+
+    /// Delivers the records that it has buffered, and returns whether all are delivered. A member
+    /// commits them only then. Without a group, it has to deliver all.
+    fn flush(&mut self) -> ControlFlow<JobOutcome, bool> {
+        ControlFlow::Continue(true)
     }
 
     /// The text of a record, to which the job applies its filter.

@@ -28,6 +28,11 @@ struct Broker {
     /// Whether each fetch finds a new record. If not, a partition has three.
     has_load: bool,
     throttle_time_ms: i32,
+    /// The first offset of each partition, and the end that ListOffsets returns.
+    log_start: i64,
+    listed_end: i64,
+    fetch_error: ErrorCode,
+    list_error: ErrorCode,
     /// The partitions that it assigns to a member.
     assigned: Vec<(String, i32)>,
     /// From when on it answers a request, in milliseconds.
@@ -43,6 +48,10 @@ impl Broker {
             leaders: leaders.to_vec(),
             has_load: false,
             throttle_time_ms: 0,
+            log_start: 0,
+            listed_end: 3,
+            fetch_error: ErrorCode::None,
+            list_error: ErrorCode::None,
             assigned: Vec::new(),
             answers_from_ms: |_| 0,
             pending: Vec::new(),
@@ -79,6 +88,7 @@ impl Broker {
         Some(match request {
             Request::Metadata(_) => self.metadata(),
             Request::Fetch(fetch) => self.fetch(fetch),
+            Request::ListOffsets(request) => self.list_offsets(request),
             Request::InitProducerId(_) => messages::InitProducerIdResponse::default().into(),
             Request::Heartbeat(_) => messages::HeartbeatResponse::default().into(),
             Request::Produce(produce) => {
@@ -143,12 +153,30 @@ impl Broker {
         messages::MetadataResponse::default().with_topics(vec![topic]).into()
     }
 
+    fn list_offsets(&self, request: &messages::ListOffsetsRequest) -> Response {
+        use messages::list_offsets_response::{
+            ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
+        };
+        let parts = request.topics[0].partitions.iter().map(|part| {
+            ListOffsetsPartitionResponse::default()
+                .with_partition_index(part.partition_index)
+                .with_error_code(self.list_error.code())
+                .with_offset(if part.timestamp == -1 { self.listed_end } else { self.log_start })
+        });
+        let topic = ListOffsetsTopicResponse::default()
+            .with_name(to_topic_name("orders"))
+            .with_partitions(parts.collect());
+        messages::ListOffsetsResponse::default().with_topics(vec![topic]).into()
+    }
+
     fn fetch(&self, request: &FetchRequest) -> Response {
         let mut partitions = Vec::new();
         for part in &request.topics[0].partitions {
-            let mut reply = FetchReplyPartition::from_error(part.partition, ErrorCode::None);
+            let mut reply = FetchReplyPartition::from_error(part.partition, self.fetch_error);
             reply.high_watermark = if self.has_load { part.fetch_offset + 1 } else { 3 };
-            if part.fetch_offset < reply.high_watermark {
+            if part.fetch_offset < self.log_start {
+                reply.error = ErrorCode::OffsetOutOfRange;
+            } else if part.fetch_offset < reply.high_watermark {
                 let mut batch = BatchBuilder::new().with_base_offset(part.fetch_offset);
                 batch.push(7, None, None, &[]);
                 reply.records.push(batch.build().unwrap());
@@ -392,4 +420,112 @@ fn a_read_ends_at_its_bound_or_its_time() {
         let ended = Broker::new(&leaders).read(&mut job, 20);
         assert_eq!((ended, job.selected_count()), (Some(outcome), count), "{options}");
     }
+}
+
+#[test]
+fn a_gap_fails_a_read_after_the_rest_unless_it_follows_or_has_a_group() {
+    let gap = "offset 1 of orders-0 was deleted before it was read";
+    for (options, fails) in
+        [("", true), ("--max 2", true), ("--follow --max 2", false), ("--group mail", false)]
+    {
+        let mut broker = Broker { assigned: vec![("orders".to_owned(), 0)], ..Broker::new(&[1]) };
+        let mut job = consume(options, Entrance::Language);
+        while job.selected_count() == 0 {
+            assert!(broker.now_ms < 60_000, "{options}");
+            broker.step(&mut job);
+            job.deliver_records(broker.now());
+        }
+        broker.log_start = 2;
+        broker.read(&mut job, 60);
+
+        assert_eq!(job.selected_count(), 2, "{options}");
+        match job.to_reply(&[], None) {
+            Reply::Done { warnings, .. } if !fails => assert_eq!(warnings, [gap]),
+            Reply::Failed { reason, partial, .. } if fails => {
+                assert_eq!(reason, format!("{gap}; read 2 records"));
+                assert_eq!(partial.unwrap().missing_partitions, [0], "a lesson goes on");
+            }
+            reply => panic!("{options}: {reply:?}"),
+        }
+    }
+}
+
+#[test]
+fn records_that_were_gone_before_the_first_fetch_are_no_gap() {
+    let mut job = consume("--from 0", Entrance::Shell);
+    let outcome = Broker { log_start: 2, ..Broker::new(&[1]) }.read(&mut job, 60);
+    assert_eq!((outcome, job.selected_count()), (Some(JobOutcome::Complete), 1));
+}
+
+#[test]
+fn a_read_ends_at_the_listed_end_and_not_at_the_high_watermark_of_a_fetch() {
+    for (has_load, listed_end) in [(false, 2), (true, 7)] {
+        let mut job = consume("", Entrance::Shell);
+        let outcome = Broker { has_load, listed_end, ..Broker::new(&[1]) }.read(&mut job, 60);
+        assert_eq!(
+            (outcome, job.selected_count()),
+            (Some(JobOutcome::Complete), listed_end as u64)
+        );
+    }
+}
+
+#[test]
+fn an_end_that_an_unclean_election_has_removed_is_a_gap() {
+    let mut broker = Broker { listed_end: 5, ..Broker::new(&[1]) };
+    let mut job = consume("", Entrance::Shell);
+    assert_eq!(broker.read(&mut job, 5), None);
+
+    broker.listed_end = 3;
+    broker.read(&mut job, 10);
+    assert!(
+        text_of(job.to_reply(&[], None)).starts_with("offsets 3 to 4 of orders-0 were deleted")
+    );
+}
+
+#[test]
+fn a_read_retries_what_kafkas_client_does_and_names_the_error() {
+    let none = ErrorCode::None;
+    for (fetch_error, list_error, is_retried) in [
+        (ErrorCode::UnknownServerError, none, true),
+        (ErrorCode::CorruptMessage, none, false),
+        (none, ErrorCode::UnknownServerError, true),
+        (none, ErrorCode::OffsetNotAvailable, true),
+        (none, ErrorCode::TopicAuthorizationFailed, false),
+    ] {
+        let error = if fetch_error == none { list_error } else { fetch_error };
+        let mut broker = Broker { fetch_error, list_error, ..Broker::new(&[1]) };
+        let mut job = consume("", Entrance::Shell);
+        assert_eq!(broker.read(&mut job, 20).is_none(), is_retried, "{error}");
+
+        let Some(JobOutcome::Incomplete { cause, .. }) = broker.read(&mut job, 60) else {
+            panic!("{error}")
+        };
+        assert_eq!(cause.code(), Some(error));
+    }
+}
+
+#[test]
+fn a_write_retries_for_the_whole_of_its_time() {
+    for (leader, expected) in [(1, "Sent 1 record"), (-1, "orders: not acknowledged in 1m")] {
+        let mut broker = Broker::new(&[-1]);
+        let mut job = produce("--within 60s", Entrance::Language);
+        broker.write(&mut job, 50);
+        broker.leaders = vec![leader];
+        broker.write(&mut job, 70);
+        let text = text_of(job.to_reply(None));
+        assert!(text.starts_with(expected), "{text}");
+    }
+}
+
+#[test]
+fn without_acknowledgements_a_record_counts_once_the_socket_has_taken_it() {
+    let answers_from_ms =
+        |request: &Request| if matches!(request, Request::Produce(_)) { 9_000 } else { 0 };
+    let mut broker = Broker { answers_from_ms, ..Broker::new(&[1]) };
+    let mut job = produce("--acks 0 -n 100 --size 100KiB", Entrance::Shell);
+    broker.write(&mut job, 8);
+    assert_eq!((job.progress().written, job.progress().taken), (0, 6));
+
+    broker.write(&mut job, 60);
+    assert_eq!((job.outcome(), job.progress().written), (Some(&JobOutcome::Complete), 100));
 }

@@ -16,13 +16,14 @@ use kafkarium_client::consumer::empty_fetches::{
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_client::producer::is_retriable;
 use kafkarium_client::{
-    Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
+    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
+    OutgoingClientRequest,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::TailDirection;
+use kafkarium_view::{TailDirection, TailTopicState, TailUpdate};
 use std::collections::BTreeMap;
 
 /// How soon a deleted or replaced topic, and a new partition, are noticed.
@@ -84,6 +85,15 @@ impl TopicScanClient {
             not_before_ms: BTreeMap::new(),
             waiting_since_ms: BTreeMap::new(),
         }
+    }
+
+    /// The state of the scan, with the error of its topic.
+    pub fn take_status(&mut self) -> TailUpdate {
+        let mut status = self.scan.take_status();
+        if let Some(error) = self.topic_error {
+            status.problem = format!("{}: {error}", self.scan.request.topic);
+        }
+        status
     }
 
     fn send(&mut self, output: &mut ClientStateMachineOutput, request: Request, purpose: InFlight) {
@@ -224,7 +234,13 @@ impl TopicScanClient {
             FETCH_MAX_WAIT_MS
         };
 
+        // By its name, a bounded scan could continue in a later topic without noticing.
+        let id = match self.scan.topic {
+            TailTopicState::Exists(id) if self.scan.is_bounded => uuid::Uuid::from_u128(id),
+            _ => uuid::Uuid::nil(),
+        };
         let topic = FetchTopic::default()
+            .with_topic_id(id)
             .with_topic(to_topic_name(&self.scan.request.topic))
             .with_partitions(parts.collect());
         let request = FetchRequest::default()
@@ -266,6 +282,7 @@ impl TopicScanClient {
         // While the reader pauses, no fetch shows how far the logs have grown.
         let is_forward = self.scan.request.direction == TailDirection::Forward;
         if is_forward
+            && !self.scan.is_bounded
             && self.scan.partitions.values().any(|partition| partition.next_request().is_none())
         {
             self.scan.partitions_mut().for_each(|partition| partition.is_end_stale = true);
@@ -281,14 +298,20 @@ impl TopicScanClient {
         error: ErrorCode,
     ) -> Option<&mut PartitionScan> {
         if !error.is_none() {
-            let is_permanent = !is_retriable(error) && error != ErrorCode::OffsetOutOfRange;
+            let is_retried = match asked {
+                ScanRequest::ListOffsets(_) => ClientEnvironment::Tcp.retries_list_offsets(error),
+                ScanRequest::Fetch(..) => ClientEnvironment::Tcp.retries_fetch(error),
+            };
+            let is_permanent = !is_retried && error != ErrorCode::OffsetOutOfRange;
             let backoff_ms = if is_permanent { ERROR_BACKOFF_MS } else { RETRY_BACKOFF_MS };
             self.not_before_ms.insert(broker, now_ms + backoff_ms);
             self.refresh_metadata_soon(now_ms);
 
             let partition = self.scan.partitions.get_mut(&number)?;
             partition.empty_fetches.clear();
-            if is_permanent {
+            // An error that lasts is named, unless it only shows a change of the leader.
+            let is_lasting = is_retried && !is_retriable(error) && partition.is_unavailable;
+            if is_permanent || is_lasting {
                 partition.error = Some(format!("{}: {error}", partition.name));
             } else if error == ErrorCode::OffsetOutOfRange {
                 partition.on_offset_out_of_range();

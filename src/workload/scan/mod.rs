@@ -13,7 +13,7 @@ mod partition;
 
 pub use partition::{PartitionScan, ScanIsolation, ScanRequest};
 
-use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_client::consumer::{ConsumerRecord, ReadGap};
 use kafkarium_command::RecordTransaction;
 use kafkarium_view::{
     TailDirection, TailStart, TailTopicState, TailUpdate, TopicTailRequest, TransactionMarker,
@@ -60,6 +60,11 @@ impl TopicScan {
 
     pub fn partitions_mut(&mut self) -> impl Iterator<Item = &mut PartitionScan> {
         self.partitions.values_mut()
+    }
+
+    /// The gaps of a bounded forward scan since the last call.
+    pub fn take_gaps(&mut self) -> Vec<ReadGap> {
+        self.partitions_mut().flat_map(|partition| std::mem::take(&mut partition.gaps)).collect()
     }
 
     pub fn on_topic_missing(&mut self) {

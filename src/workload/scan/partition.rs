@@ -5,11 +5,11 @@
 
 use super::ScanItem;
 use bytes::Buf;
-use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::consumer::empty_fetches::{
     EARLIEST_LOCAL_TIMESTAMP, EmptyFetches, unparsable_batch_error,
 };
 use kafkarium_client::consumer::last_records::visible_batches;
+use kafkarium_client::consumer::{ConsumerRecord, ReadGap};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::RecordTransaction;
 use kafkarium_protocol::batch::Batch;
@@ -84,6 +84,9 @@ pub struct PartitionScan {
     pub is_unavailable: bool,
     /// An error that a retry does not remove.
     pub(super) error: Option<String>,
+    /// The gaps of a bounded forward scan that are not reported yet.
+    pub(super) gaps: Vec<ReadGap>,
+    has_fetched: bool,
 }
 
 impl PartitionScan {
@@ -113,6 +116,8 @@ impl PartitionScan {
             items: VecDeque::new(),
             is_unavailable: false,
             error: None,
+            gaps: Vec::new(),
+            has_fetched: false,
         }
     }
 
@@ -205,7 +210,12 @@ impl PartitionScan {
                 }
             }
             EARLIEST_TIMESTAMP => self.log_start = Some(offset.max(0)),
-            LATEST_TIMESTAMP => self.set_high_watermark(offset.max(0)),
+            LATEST_TIMESTAMP => {
+                if let Some(end) = self.high_watermark {
+                    self.report_gap(offset.max(self.position.unwrap_or(0))..end);
+                }
+                self.set_high_watermark(offset.max(0));
+            }
             _ if offset < 0 => self.start = TailStart::End,
             _ => {
                 self.start = TailStart::Offset(offset);
@@ -219,6 +229,10 @@ impl PartitionScan {
         else {
             return;
         };
+        if self.is_bounded && self.is_end_stale {
+            return;
+        }
+
         let offset = match self.start {
             TailStart::Start => start,
             TailStart::End => end,
@@ -226,7 +240,15 @@ impl PartitionScan {
             TailStart::Offset(offset) => offset,
             TailStart::Time(_) => return,
         };
+        self.report_gap(offset..start.min(end));
         self.set_log(start..end, offset);
+    }
+
+    fn report_gap(&mut self, offsets: Range<i64>) {
+        let is_forward = self.direction == TailDirection::Forward;
+        if self.is_bounded && is_forward && self.has_fetched && !offsets.is_empty() {
+            self.gaps.push(ReadGap::Deleted(self.name.clone(), offsets));
+        }
     }
 
     /// Retention or a truncation has removed the position: it continues at the nearer end of the
@@ -236,7 +258,11 @@ impl PartitionScan {
             self.start = TailStart::Offset(position);
         }
         self.log_start = None;
-        self.high_watermark = None;
+        if self.is_bounded {
+            self.is_end_stale = true;
+        } else {
+            self.high_watermark = None;
+        }
         self.last_stable_offset = None;
         self.lowest_probe = 0;
     }
@@ -263,7 +289,13 @@ impl PartitionScan {
             return;
         };
 
-        self.set_high_watermark(part.high_watermark);
+        self.has_fetched = true;
+        if self.is_bounded {
+            // A new leader's high watermark may be behind, so only ListOffsets lowers the end.
+            self.is_end_stale = part.high_watermark < known_end;
+        } else {
+            self.set_high_watermark(part.high_watermark);
+        }
         self.log_start = self.log_start.max(Some(part.log_start_offset));
         // A broker without transactions reports no last stable offset.
         let stable =

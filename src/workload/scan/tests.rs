@@ -183,3 +183,21 @@ fn a_backward_scan_returns_the_records_after_an_old_format_and_names_it() {
     assert_eq!(count, 21);
     assert!(scan.take_status().problem.contains("v1 (Kafka 0.10) at offset 8"));
 }
+
+#[test]
+fn a_bounded_scan_keeps_its_end_through_an_election_and_reports_deleted_offsets() {
+    let log = compacted_log(1, |offset| offset);
+    let mut scan = scan_of_one_partition(TailStart::Start, TailDirection::Forward);
+    let partition = scan.partitions_mut().next().expect("a partition");
+    (0..3).for_each(|_| respond(partition, &log));
+    assert_eq!((scan.take(99).len(), scan.take_gaps()), (3, Vec::new()));
+
+    let partition = scan.partitions_mut().next().expect("a partition");
+    partition.on_fetched(0, 4, ScanIsolation::ReadCommitted, &empty_part(4), true);
+    partition.on_offset_out_of_range();
+    partition.on_offset(-2, 30);
+    partition.on_offset(-1, 900);
+
+    let gap = ReadGap::Deleted(partition.name.clone(), 4..30);
+    assert_eq!((scan.take_gaps(), scan.take_status().left), (vec![gap], Some(15)));
+}

@@ -142,7 +142,7 @@ impl SqlArgs {
         if self.follow {
             let group = self.group.as_deref().map(UsedName::ConsumerGroup);
             return self
-                .run_follow(&mut session, &sql)
+                .run_follow(&mut session, &sql, &monitor)
                 .map_err(|failure| self.cluster.explain_names(failure, group.as_slice()));
         }
 
@@ -170,7 +170,12 @@ impl SqlArgs {
 
     /// Runs a continuous query, and reports its progress. The default group is derived from the
     /// SQL, so the same query resumes where it ended.
-    fn run_follow(&self, session: &mut SqlSession, sql: &str) -> CliResult {
+    fn run_follow(
+        &self,
+        session: &mut SqlSession,
+        sql: &str,
+        monitor: &SqlQueryProgressHandle,
+    ) -> CliResult {
         self.cluster.check_writable()?;
         let reset = match self.reset {
             AutoOffsetReset::Earliest => OffsetResetStrategy::Earliest,
@@ -188,6 +193,7 @@ impl SqlArgs {
             format!("{group}: {} records read, {} written", progress.read, progress.written)
         };
         let mut on_progress = |progress: StreamQueryProgress, error: Option<&str>| {
+            output::print_warnings(&monitor.take_gaps());
             if let Some(reason) = error {
                 output::print_notice(&format!(
                     "{group}: {reason}; beginning again from what is committed."

@@ -4,6 +4,7 @@
 
 use super::{BankTransferLeg, ClientContext, SimProcessedRecordId};
 use kafkarium_base::time::Instant;
+use kafkarium_client::ClientEnvironment;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_view::ledger::position_tracker::LedgerConsumerPositionTracker;
 
@@ -86,6 +87,7 @@ impl SimConsumer {
                 defaults.metadata_max_age_ms
             },
             rack: config.rack,
+            environment: ClientEnvironment::Simulated,
             ..defaults
         };
 

@@ -4,6 +4,7 @@ use super::SimClientId;
 use bytes::Bytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::{Instant, WallTime};
+use kafkarium_client::ClientEnvironment;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{
     DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord,
@@ -315,6 +316,7 @@ fn producer_options(load: &SimProducerConfig) -> ProducerOptions {
         request_timeout_ms: REQUEST_TIMEOUT_MS,
         retry_backoff_ms: load.retry_backoff_ms,
         creates_topics: false,
+        environment: ClientEnvironment::Simulated,
         ..ProducerOptions::default()
     }
 }

@@ -15,7 +15,7 @@ use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, Entrance,
     LoadControlAction, ProduceRecordsCommandArgs, Reply,
 };
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::inventory::{ClusterInventory, WorkloadInventory};
 use kafkarium_view::ledger::WorkloadId;
 use kafkarium_workload::any_consumer::AnyConsumer;
@@ -132,7 +132,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
     }
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs, is_new_topic: bool) -> Reply {
-        let options = ProduceJobOptions::from_command(produce, Entrance::Language);
+        let options = ProduceJobOptions::from_command(produce, Entrance::Language).simulated();
         let records = GeneratedRecords::new(produce, Entrance::Language);
         let mut job = ProduceJob::new(options, records, self.0.now());
         job.is_new_topic = is_new_topic;
@@ -210,7 +210,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let world = &mut self.0.run_mut().world;
         let options =
             match ConsumeJobOptions::from_command(consume, Entrance::Language, wall_time(now).0) {
-                Ok(options) => options,
+                Ok(options) => options.simulated(),
                 Err(reason) => return Reply::failed(reason),
             };
         let sink = RecordCollector::new(CollectorLimit::REPLY);
@@ -218,6 +218,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
 
         let role = SimClientRole::Command(SimWorkloadClient::Reader(Box::new(job)));
         let id = add_client_with_first_broker(world, role, current_broker);
+        confirm_ends_after_election(self.0, id, &consume.topic);
         let Some(SimWorkloadClient::Reader(job)) = run_until_client_done(self.0, id) else {
             return Reply::failed("the reader ended without a result");
         };
@@ -290,6 +291,39 @@ impl SimTimeline {
     }
 }
 
+fn is_client_done(world: &World, id: SimClientId) -> bool {
+    world.clients.get(&id).is_none_or(|client| {
+        client.is_done(world.now) && !client.connections.has_calls_awaiting_versions()
+    })
+}
+
+/// Runs a reader until it is done, or a new leader of its topic may hide committed records. Only
+/// then does it list the end offsets, because lessons depend on the times of its requests.
+fn confirm_ends_after_election(timeline: &mut SimTimeline, id: SimClientId, topic: &str) {
+    advance_until(timeline, JOB_TIMEOUT_MS, |world| {
+        is_client_done(world, id) || has_leader_behind(world, topic)
+    });
+
+    let client = timeline.run_mut().world.clients.get_mut(&id);
+    if let Some(SimWorkloadClient::Reader(job)) = client.and_then(|client| client.as_workload_mut())
+    {
+        job.confirm_end_offsets();
+    }
+}
+
+/// Whether the high watermark of some leader of a topic has not reached the start of its epoch.
+fn has_leader_behind(world: &World, topic: &str) -> bool {
+    let Some(topic) = newest_image(world).and_then(|image| image.topic_by_name(topic)) else {
+        return false;
+    };
+
+    let mut brokers = world.nodes.values().filter_map(|node| node.broker.as_ref());
+    brokers.any(|broker| {
+        let mut ids = topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number));
+        ids.any(|id| broker.replica_manager().is_high_watermark_behind(id))
+    })
+}
+
 /// Adds a client. Returns its id.
 fn add_client(world: &mut World, role: SimClientRole) -> SimClientId {
     add_client_with_first_broker(world, role, None)
@@ -341,7 +375,7 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
     world.command_ledger.start_workload(id, source.acks());
     // A wake-up costs little here, and lessons show single records.
     let tick = LOAD_INTERVAL.min(source.rate().interval());
-    let load = LoadProducer::new(name, source, count, id, tick, now);
+    let load = LoadProducer::new(name, source, count, id, tick, now).simulated();
     add_client(world, SimClientRole::Command(SimWorkloadClient::Load(Box::new(load))));
 }
 
@@ -426,12 +460,7 @@ fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &RateLimit
 
 /// Advances virtual time until a client is done or the time is over, and removes the client.
 fn run_until_client_done(timeline: &mut SimTimeline, id: SimClientId) -> Option<SimWorkloadClient> {
-    let is_done = |world: &World| {
-        world.clients.get(&id).is_none_or(|client| {
-            client.is_done(world.now) && !client.connections.has_calls_awaiting_versions()
-        })
-    };
-    advance_until(timeline, JOB_TIMEOUT_MS, is_done);
+    advance_until(timeline, JOB_TIMEOUT_MS, |world| is_client_done(world, id));
     match timeline.run_mut().world.remove_client(id)?.role {
         SimClientRole::Command(command_client) => Some(command_client),
         _ => None,
