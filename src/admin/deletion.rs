@@ -4,7 +4,7 @@
 //! `group delete billing orders` does not delete the group of a user who meant its offsets.
 
 use crate::{AdminError, Transport, groups, topics, with_retries};
-use kafkarium_command::Reply;
+use kafkarium_command::{Reply, TopicCommand};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -76,8 +76,13 @@ impl From<Deletion<'_>> for Reply {
 
         let mut lines = Vec::new();
         let mut objects = Vec::new();
+        let mut warnings = Vec::new();
         for (name, has_existed) in names {
             if has_existed {
+                if let (Kind::Topic, Some(loss)) = (kind, TopicCommand::loss_by_deleting(name)) {
+                    warnings
+                        .push(format!("{name} is an internal topic: deleting it removes {loss}"));
+                }
                 lines.push(format!("{name} is deleted."));
                 objects.push(json!({field: name}));
             } else {
@@ -86,6 +91,6 @@ impl From<Deletion<'_>> for Reply {
             }
         }
         let data = if objects.len() == 1 { objects.remove(0) } else { Value::Array(objects) };
-        Reply::success_with_data(lines.join("\n"), data)
+        Reply::success_with_data(lines.join("\n"), data).with_warnings(warnings)
     }
 }

@@ -1,7 +1,8 @@
-//! What Kafka's error codes mean for a user, and what helps.
+//! What Kafka's error codes and internal topics mean for a user, and what helps.
 //!
 //! The advice is no part of a reply's reason, which lessons compare with their expected output.
 
+use crate::TopicCommand;
 use kafkarium_protocol::error::ErrorCode;
 
 /// A sentence for the line below an error, if the code has a usual cause or remedy.
@@ -38,4 +39,17 @@ pub fn advice_for_error(code: ErrorCode) -> Option<&'static str> {
         }
         _ => return None,
     })
+}
+
+impl TopicCommand {
+    /// What is lost with an internal topic, as the object of a sentence; `None` for other topics.
+    pub fn loss_by_deleting(topic: &str) -> Option<&'static str> {
+        Some(match topic {
+            "__consumer_offsets" => "the committed offsets of all groups",
+            "__transaction_state" => "the state of all transactions, so open ones can hang",
+            "__share_group_state" => "the progress of all share groups",
+            "_schemas" => "all schemas that the schema registry has stored",
+            _ => return None,
+        })
+    }
 }

@@ -11,7 +11,7 @@ use super::{Command, habits};
 use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use kafkarium_base::secrets;
-use kafkarium_base::spelling::typo_count;
+use kafkarium_base::spelling::{edits_within, typo_count};
 use std::str::FromStr;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
@@ -43,6 +43,33 @@ pub enum CommandParseError {
         /// The usage: `kill <BROKER>...`. Empty if it does not help.
         usage: String,
     },
+}
+
+/// The last words of the commands that delete data or can lose it, in the language and the shell.
+const DELETING_VERBS: &[&str] = &[
+    "abort",
+    "corrupt",
+    "delete",
+    "delete-offsets",
+    "delete-records",
+    "empty",
+    "powerloss",
+    "remove",
+    "reset",
+    "rm",
+    "unclean",
+    "wipe",
+];
+/// In a shorter verb, one wrong letter often makes another word: `pipe` is no `wipe`.
+const UNMISTAKABLE_LETTERS_MIN: usize = 6;
+
+impl CommandParseError {
+    /// Whether a tip may propose `verb` for a word that resembles it. For a deletion that is not
+    /// enough: the user has to have typed it, with at most one slip in a long word.
+    pub fn may_suggest(typed: &str, verb: &str) -> bool {
+        let edits_max = usize::from(verb.len() >= UNMISTAKABLE_LETTERS_MIN);
+        !DELETING_VERBS.contains(&verb) || edits_within(typed, verb, edits_max).is_some()
+    }
 }
 
 /// Splits a line into words.
@@ -206,6 +233,13 @@ fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> 
     if let Some(meant) = names.iter().find(is_meant) {
         return meant.clone();
     }
+
+    names.retain(|name| {
+        let verb = name.rsplit(' ').next().unwrap_or(name);
+        // After a misspelt noun, the verb is the next word.
+        let is_next = noun.is_none() && next == Some(verb);
+        is_next || CommandParseError::may_suggest(typed_last, verb)
+    });
 
     // Of the nouns that have a verb, `topic` is the most likely.
     let candidates = names

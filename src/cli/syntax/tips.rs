@@ -44,6 +44,7 @@ pub(crate) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
         return error;
     };
 
+    remove_guessed_deletions(&mut error, &wrong);
     if let Some(advice) = advice_for(&error, verb, &wrong) {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![advice.into()]));
         return error;
@@ -80,6 +81,21 @@ pub(crate) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error 
         ContextValue::StyledStrs(vec![format!("try `kafkarium {line}`").into()]),
     );
     error
+}
+
+/// Removes the deletions from the subcommands that clap finds similar: for it, `rm` resembles
+/// `trim-prefix`.
+fn remove_guessed_deletions(error: &mut clap::Error, typed: &str) {
+    let mut similar = match error.remove(ContextKind::SuggestedSubcommand) {
+        Some(ContextValue::Strings(names)) => names,
+        Some(ContextValue::String(name)) => vec![name],
+        _ => return,
+    };
+
+    similar.retain(|name| CommandParseError::may_suggest(typed, name));
+    if !similar.is_empty() {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(similar));
+    }
 }
 
 /// A sentence for the errors that clap does not explain. `wrong` is the argument that it names.

@@ -104,6 +104,11 @@ impl Forecaster<'_> {
             return super::rejection_effect(&format!("there is no topic {name}"));
         };
 
+        if let Some(loss) = TopicCommand::loss_by_deleting(name) {
+            let text = format!("This removes an internal topic, with {loss}.");
+            return predicted_effect(CommandEffectSeverity::Severe, text);
+        }
+
         let known = self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
         let size = known.map(known_log_bytes).sum::<Option<u64>>();
         let records = size.map_or("all their records".to_owned(), |size| {
