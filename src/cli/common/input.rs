@@ -99,7 +99,9 @@ pub(crate) enum StdinState {
     HasInput,
     /// An open pipe to which nothing was written yet.
     Silent,
-    /// The end of a pipe or file, or a device such as a terminal.
+    /// The end of a pipe or a file.
+    Empty,
+    /// A device, such as a terminal or `/dev/null`.
     NoInput,
 }
 
@@ -120,10 +122,12 @@ fn peek(mut input: File, timeout: Duration) -> io::Result<StdinState> {
             return Ok(StdinState::Silent);
         }
         rustix::io::ioctl_fionread(&input)? > 0
+    } else if kind.is_file() {
+        input.stream_position()? < metadata.len()
     } else {
-        kind.is_file() && input.stream_position()? < metadata.len()
+        return Ok(StdinState::NoInput);
     };
-    Ok(if has_input { StdinState::HasInput } else { StdinState::NoInput })
+    Ok(if has_input { StdinState::HasInput } else { StdinState::Empty })
 }
 
 /// Whether reading from the terminal would stop the process: `kafkarium up > log &`.

@@ -191,6 +191,13 @@ impl ProduceArgs {
 
         if self.reads_input(produce) {
             warn_of_unused_name(produce);
+            // The input may be that of a loop around this line, or the rest of a script.
+            if self.cluster.names_host() && self.options.file.is_none() {
+                output::print_notice(
+                    "The records come from standard input. To prevent that, write --count N or \
+                     </dev/null; to confirm it, write --file -.",
+                );
+            }
             return self.run_here(produce, true);
         }
 
@@ -384,15 +391,20 @@ impl ProduceArgs {
     }
 }
 
-/// Whether standard input is a pipe or a file that has input.
+/// Whether standard input is a pipe or a file that has input. It warns if one has none.
 fn wait_for_input() -> bool {
     let state = input::peek_stdin(FIRST_INPUT_TIMEOUT);
-    if state == StdinState::Silent {
-        output::print_warning(&format!(
-            "standard input has sent nothing for {} s, so the records are generated: `--file -` \
-             waits for it, and `-n 1` does not",
+    match state {
+        StdinState::Silent => output::print_warning(&format!(
+            "standard input has sent nothing for {} s, so the records are generated: \
+             `--file -` waits for it, and `-n 1` does not",
             FIRST_INPUT_TIMEOUT.as_secs()
-        ));
+        )),
+        StdinState::Empty => output::print_warning(
+            "standard input is empty, so the records are generated: `--file -` writes only \
+             the input, and `--count N` generates records without this warning",
+        ),
+        StdinState::HasInput | StdinState::NoInput => {}
     }
     state == StdinState::HasInput
 }
