@@ -48,7 +48,10 @@ impl StatusConnectionArgs {
             let fails = printer.entrance.defaults().fails_if_degraded
                 || health == ClusterHealth::Unreachable;
             let exit_code = if fails { exit_code_of(health) } else { 0 };
-            return printer.print(CommandReplyJson { exit_code, ..Reply::from(status).into() });
+            // Output without the field `ok` has the status itself, also of an unreachable cluster.
+            let ok =
+                health != ClusterHealth::Unreachable || !printer.entrance.defaults().wraps_json;
+            return printer.print(CommandReplyJson { ok, exit_code, ..Reply::from(status).into() });
         };
 
         if self.budget.is_some() || self.within.is_some() {
