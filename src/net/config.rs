@@ -181,6 +181,17 @@ impl ConnectionConfig {
         }
     }
 
+    /// The same settings for whichever cluster is at the bootstrap servers now. They are read-only,
+    /// because the user has allowed no change of that one.
+    pub fn for_replacement(&self) -> ConnectionConfig {
+        ConnectionConfig {
+            identity: ClusterIdentity::default(),
+            zookeeper: ZooKeeperConnections::default(),
+            is_read_only: true,
+            ..self.clone()
+        }
+    }
+
     /// Whether an attacker on the network could impersonate the cluster, because its certificate is
     /// not checked.
     pub fn skips_certificate_check(&self) -> bool {

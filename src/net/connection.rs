@@ -1,19 +1,19 @@
 //! A connection to a broker: opens it step by step, and exchanges requests and responses.
 //!
-//! Invariants: the first request is ApiVersions, then follow the login and, at an advertised
-//! address, the check of the cluster id. Every later request has the newest version that both sides
-//! support. Before a session expires, the client logs in again, and sends no other request
-//! meanwhile (KIP-368).
+//! Invariants: the first request is ApiVersions, then follows the login. Every later request has
+//! the newest version that both sides support. Before a session expires, the client logs in again,
+//! and sends no other request meanwhile (KIP-368). Once the cluster's id is known, no change is
+//! sent and no response is passed on until the broker's id has been compared with it.
 //!
 //! Not here: which connections exist, and timeouts.
 
 use super::account::SaslAccount;
 use super::address::BrokerAddress;
-use super::config::ConnectionConfig;
+use super::config::{ConnectionConfig, is_mutating_request};
 use super::zookeeper::{ZooKeeperBroker, may_use_zookeeper, needs_zookeeper};
 use super::{account, compat, tls};
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::messages::ApiVersionsRequest;
+use kafka_protocol::messages::{ApiVersionsRequest, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::validation;
 use kafkarium_client::login::{LoginError, SaslClientExchange, SaslSessionLifetime};
@@ -34,7 +34,7 @@ use std::time::Duration;
 use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -129,7 +129,7 @@ pub(crate) enum ConnectionCloseReason {
     NoToken,
     /// The other side rejected our certificate.
     ClientCertRejected,
-    /// The broker has another cluster id than the bootstrap server.
+    /// The broker has another cluster id than the expected one.
     OtherCluster,
     /// Anything else.
     Other,
@@ -456,29 +456,6 @@ impl ClientSocketStream {
         }
     }
 
-    /// Fails if the broker is not in the cluster of the bootstrap server.
-    async fn verify_cluster_id(
-        &mut self,
-        config: &ConnectionConfig,
-        versions: &ApiVersionRanges,
-    ) -> Result<(), ConnectError> {
-        let step = ConnectionSetupStep::Connect;
-        let api = ApiKey::Metadata;
-        let version =
-            versions.get(&api.key()).map_or(0, |(_, newest)| *newest).min(api.max_version());
-        // Versions below 4 cannot express `false`, and without topics nothing is created.
-        let request = ClientMetadataCache::build_request(Some(&[]), version < 4);
-        let frame =
-            codec::encode_request(&request_header(api, version, 0, &config.client_id), &request)
-                .map_err(|error| ConnectError::new(step, error))?;
-        let frame = with_step_timeout(step, self.exchange(&frame.to_bytes())).await?;
-        let (_, response) = codec::decode_response(api, version, frame)
-            .map_err(|error| ConnectError::new(step, error))?;
-
-        let kind = ConnectionCloseReason::OtherCluster;
-        config.identity.verify(&response).map_err(|reason| ConnectError { step, kind, reason })
-    }
-
     /// Logs in, if the cluster requires it.
     pub(crate) async fn login(
         &mut self,
@@ -575,6 +552,16 @@ enum ReceivedResponseDestination {
     Request(u64, ApiKey, i16, Option<StrBytes>),
     /// Continue the renewal of the login.
     Login(oneshot::Sender<Bytes>),
+    /// Only compare the cluster id. It is Metadata in this version.
+    ClusterIdCheck(i16),
+}
+
+/// Whether the broker of a connection is known to be in the expected cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ClusterIdCheck {
+    NotRequested,
+    Requested,
+    Passed,
 }
 
 /// Requests that wait for their response on a connection, in order of correlation id.
@@ -620,9 +607,6 @@ pub(super) async fn open(
         .await
         .map_err(|failure| failure.clarify_cert_error(config))?;
     let session = broker_stream.login(config, &versions).await?;
-    if config.identity.is_known() && !config.addresses.contains(address) {
-        broker_stream.verify_cluster_id(config, &versions).await?;
-    }
 
     let diverts_to =
         may_use_zookeeper(&versions).then(|| ZooKeeperBroker { address: address.clone(), peer });
@@ -696,12 +680,14 @@ pub(super) async fn run_connection(
         diverts_to,
         session,
     } = connection;
+    let id_check = watch::Sender::new(ClusterIdCheck::NotRequested);
     let request_writer = ConnectionWriteHalf {
         writer,
         config,
         versions,
         diverts_to,
         in_flight: &in_flight,
+        id_check: &id_check,
         events,
         tracker: &tracker,
         correlation_id: 0,
@@ -709,17 +695,35 @@ pub(super) async fn run_connection(
     };
 
     let mut has_response = false;
-    let is_bootstrap_server = config.addresses.contains(address);
-    let on_result = |result: &ClientRequestResult| {
+    let bootstrap_server = config.addresses.contains(address).then_some(address);
+    let check_response = |response: &Response| {
         has_response = true;
-        if is_bootstrap_server && let ClientRequestResult::Response(response) = result {
-            config.identity.update(address, response);
+        if matches!(response, Response::Metadata(_)) {
+            config.identity.verify(response, bootstrap_server)?;
+            id_check.send_replace(ClusterIdCheck::Passed);
         }
+        Ok(())
     };
-    let outcome = tokio::select! {
+    let mut outcome = tokio::select! {
         result = request_writer.run(requests) => result,
-        result = read_responses(reader, &in_flight, events, &tracker, on_result) => result,
+        result = read_responses(reader, &in_flight, events, &tracker, check_response) => result,
     };
+
+    // Changes have waited for the check, so the broker has received none.
+    if let Err(failure) = &mut outcome
+        && *id_check.borrow() == ClusterIdCheck::Requested
+    {
+        failure.step = ConnectionSetupStep::Connect;
+    }
+
+    // A host's own clients go on to its other brokers if the port of a dead one was taken.
+    if let Err(failure) = &mut outcome
+        && failure.kind == ConnectionCloseReason::OtherCluster
+        && bootstrap_server.is_some()
+        && config.identity.is_hosted()
+    {
+        failure.kind = ConnectionCloseReason::Refused;
+    }
 
     if has_response || config.account.is_some() {
         return outcome;
@@ -744,6 +748,7 @@ struct ConnectionWriteHalf<'a> {
     versions: ApiVersionRanges,
     diverts_to: Option<ZooKeeperBroker>,
     in_flight: &'a InFlightRequests,
+    id_check: &'a watch::Sender<ClusterIdCheck>,
     events: &'a mpsc::UnboundedSender<ClientTransportEvent>,
     tracker: &'a ConnectionActivityTracker,
     /// The last correlation id.
@@ -761,6 +766,7 @@ impl ConnectionWriteHalf<'_> {
             if self.reauth_at.is_some_and(|at| Instant::now() >= at) {
                 self.reauthenticate().await?;
             }
+            self.check_cluster_id(&queued.request).await?;
             self.send(queued)
                 .await
                 .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
@@ -770,6 +776,57 @@ impl ConnectionWriteHalf<'_> {
             .shutdown()
             .await
             .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))
+    }
+
+    /// Asks for the broker's cluster id before `next` is sent, unless it has been compared.
+    ///
+    /// Only a request with an effect waits for the result. Responses keep their order, so the
+    /// connection to another cluster ends before a read gets one.
+    async fn check_cluster_id(&mut self, next: &Request) -> Result<(), ConnectError> {
+        let state = *self.id_check.borrow();
+        if state == ClusterIdCheck::Passed || self.config.identity.id().is_none() {
+            return Ok(());
+        }
+
+        // FindCoordinator can create an internal topic, and ZooKeeper can block a broker's thread.
+        let has_effect = is_mutating_request(next)
+            || next.api() == ApiKey::FindCoordinator
+            || needs_zookeeper(next);
+        let returns_id = next.api() == ApiKey::Metadata && !has_effect;
+        let step = ConnectionSetupStep::Connect;
+        if state == ClusterIdCheck::NotRequested && !returns_id {
+            with_step_timeout(step, self.request_cluster_id()).await?;
+        }
+
+        if has_effect {
+            let mut states = self.id_check.subscribe();
+            let passed = async {
+                let state = states.wait_for(|state| *state == ClusterIdCheck::Passed).await;
+                state.map(drop).map_err(io::Error::other)
+            };
+            with_step_timeout(step, passed).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a Metadata request without topics, whose response no client gets.
+    async fn request_cluster_id(&mut self) -> io::Result<()> {
+        let api = ApiKey::Metadata;
+        let version =
+            self.versions.get(&api.key()).map_or(0, |(_, newest)| *newest).min(api.max_version());
+        // Versions below 4 cannot express `false`, and without topics nothing is created.
+        let request = ClientMetadataCache::build_request(Some(&[]), version < 4);
+
+        self.correlation_id = self.correlation_id.wrapping_add(1);
+        let header = request_header(api, version, self.correlation_id, &self.config.client_id);
+        let frame = codec::encode_request(&header, &request)
+            .map_err(|error| io::Error::other(error.to_string()))?;
+
+        let destination = ReceivedResponseDestination::ClusterIdCheck(version);
+        register_in_flight(self.in_flight, self.correlation_id, destination);
+        self.id_check.send_replace(ClusterIdCheck::Requested);
+        self.writer.write_all(&frame.to_bytes()).await?;
+        self.writer.flush().await
     }
 
     /// Writes a request in the newest version that both sides support, unless it is diverted. A
@@ -793,6 +850,9 @@ impl ConnectionWriteHalf<'_> {
             Request::Produce(produce)
                 if produce.topic_data.iter().any(|topic| !topic.topic_id.is_nil()) =>
             {
+                api.max_version()
+            }
+            Request::Fetch(fetch) if fetch.topics.iter().any(|topic| !topic.topic_id.is_nil()) => {
                 api.max_version()
             }
             _ => max_request_version(api),
@@ -838,6 +898,14 @@ impl ConnectionWriteHalf<'_> {
                     self.writer.write_all(piece).await?;
                 }
                 self.writer.flush().await?;
+
+                // As in Kafka's NetworkClient, a Produce with acks=0 ends once it is written.
+                if !queued.expects_response {
+                    let empty = Response::Produce(ProduceResponse::default());
+                    let result = ClientRequestResult::Response(Box::new(empty));
+                    let completed = ClientTransportEvent::Completed { call: queued.call, result };
+                    let _ = self.events.send(completed);
+                }
             }
             Err(reason) => {
                 let result = match &queued.request {
@@ -902,15 +970,20 @@ impl ConnectionWriteHalf<'_> {
 }
 
 /// Passes each response to its request or to the login, by its correlation id. It ends when the
-/// connection fails or the driver is gone.
+/// connection fails, `check_response` finds another cluster, or the driver is gone.
 async fn read_responses(
     mut reader: Box<dyn AsyncRead + Send + Unpin>,
     in_flight: &InFlightRequests,
     events: &mpsc::UnboundedSender<ClientTransportEvent>,
     tracker: &ConnectionActivityTracker,
-    mut on_result: impl FnMut(&ClientRequestResult),
+    mut check_response: impl FnMut(&Response) -> Result<(), String>,
 ) -> Result<(), ConnectError> {
     let broken = |reason: &str| ConnectError::new(ConnectionSetupStep::Requests, reason);
+    let other_cluster = |reason: String| ConnectError {
+        kind: ConnectionCloseReason::OtherCluster,
+        ..broken(&reason)
+    };
+
     loop {
         let frame = read_frame(&mut reader, tracker)
             .await
@@ -927,6 +1000,12 @@ async fn read_responses(
                 let _ = login.send(frame);
                 continue;
             }
+            Some(ReceivedResponseDestination::ClusterIdCheck(version)) => {
+                let (_, response) = codec::decode_response(ApiKey::Metadata, version, frame)
+                    .map_err(|error| broken(&error.to_string()))?;
+                check_response(&response).map_err(other_cluster)?;
+                continue;
+            }
             None => return Err(broken("its response has an unknown correlation id")),
         };
 
@@ -940,7 +1019,9 @@ async fn read_responses(
             )),
         };
 
-        on_result(&result);
+        if let ClientRequestResult::Response(response) = &result {
+            check_response(response).map_err(other_cluster)?;
+        }
         if events.send(ClientTransportEvent::Completed { call, result }).is_err() {
             return Ok(());
         }

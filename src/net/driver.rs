@@ -128,6 +128,13 @@ impl<M: Client> TcpClientDriver<M> {
         }
     }
 
+    /// Closes all connections, and begins again with another client. Only the clock continues.
+    pub fn restart(&mut self, client: M, config: ConnectionConfig) {
+        let started_at = self.started_at;
+        *self = TcpClientDriver::from_config(client, config);
+        self.started_at = started_at;
+    }
+
     /// The access to the cluster.
     pub fn config(&self) -> &ConnectionConfig {
         &self.config
@@ -350,16 +357,14 @@ impl<M: Client> TcpClientDriver<M> {
         }
 
         let connection = self.connections.get_mut(&destination).expect("just opened");
-        if call.expects_response {
-            connection.in_flight.push_back(call.id);
-            let timeout = Duration::from_millis(call.timeout_ms);
-            let sent_at = Instant::now();
-            let api = call.request.api();
-            self.deadlines.insert(
-                call.id,
-                RequestDeadline { at: sent_at + timeout, timeout, destination, api, sent_at },
-            );
-        }
+        connection.in_flight.push_back(call.id);
+        let timeout = Duration::from_millis(call.timeout_ms);
+        let sent_at = Instant::now();
+        let api = call.request.api();
+        self.deadlines.insert(
+            call.id,
+            RequestDeadline { at: sent_at + timeout, timeout, destination, api, sent_at },
+        );
 
         let queued = UnsentClientRequest {
             call: call.id,

@@ -204,6 +204,13 @@ impl SchemaCache {
         Some(text.map_err(|reason| format!("schema {id}: {reason}")))
     }
 
+    /// The id of the Kafka cluster that stores the schemas; `None` if the registry reports none.
+    pub fn fetch_cluster_id(&self) -> Option<String> {
+        let server = self.fetch_json("/v1/metadata/id").ok()?;
+        let id = server.get("scope")?.get("clusters")?.get_str("kafka-cluster")?;
+        (!id.is_empty()).then(|| id.to_owned())
+    }
+
     /// The names of all subjects.
     ///
     /// # Errors

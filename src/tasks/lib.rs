@@ -26,6 +26,7 @@ pub use save_records::record_to_json;
 use consumer::BackgroundConsumerTask;
 use kafkarium_command::{ProduceFormInput, ProduceRecordsCommandArgs, Reply};
 use kafkarium_net::address::BrokerAddress;
+use kafkarium_net::cluster_identity::ClusterIdentity;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::wall_ms;
 use kafkarium_schemas::cache::SchemaCache;
@@ -164,10 +165,10 @@ impl WorkloadTasks {
 
     /// Tasks that start from now on use these servers, unless they [log
     /// in](WorkloadTasks::set_connection_config).
-    pub fn set_bootstrap_servers(&self, servers: &str) {
+    pub fn set_bootstrap_servers(&self, servers: &str, identity: ClusterIdentity) {
         let mut config = lock_ignoring_poison(&self.shared.connection_config);
         if config.tls.is_none() {
-            *config = plaintext_config(servers);
+            *config = ConnectionConfig { identity, ..plaintext_config(servers) };
         }
     }
 
@@ -297,6 +298,16 @@ impl WorkloadTasks {
         lock_ignoring_poison(&self.shared.consumers).clear();
         lock_ignoring_poison(&self.tails).clear();
         lock_ignoring_poison(&self.reassigners).clear();
+    }
+
+    /// Ends all background clients, and forgets their records and the registry's schemas, because
+    /// `config` leads to another cluster.
+    pub fn switch_cluster(&self, config: ConnectionConfig) {
+        lock_ignoring_poison(&self.shared.schemas).registry =
+            SchemaCache::for_cluster(&config).ok().flatten();
+        self.set_connection_config(config);
+        self.shut_down();
+        *lock_ignoring_poison(&self.shared.ledger) = Ledger::default();
     }
 
     /// The newest generations of the groups of background consumers.

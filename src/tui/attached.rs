@@ -374,6 +374,9 @@ pub(crate) fn action_unavailable_reason(
 
     let remedy = match attached.is_locked {
         true => "Its entry in clusters.toml says so.",
+        false if attached.replacement.is_some() => {
+            "It is another cluster than at the start. Attach again to change it."
+        }
         false => "kafkarium attach --operate may change it.",
     };
     Some((format!("{} is read-only here.", view.host.name), remedy))

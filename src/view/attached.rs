@@ -48,6 +48,17 @@ pub struct AttachedClusterStatus {
     pub restart_progress: Option<String>,
     /// The first fault, while it waits for the user to confirm the cluster's name.
     pub fault_prompt: Option<FaultPrompt>,
+    /// The last time that its addresses have led to another cluster than before.
+    pub replacement: Option<ClusterReplacement>,
+}
+
+/// A cluster with another id has taken the place of an attached one. Both texts lack a full stop.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterReplacement {
+    /// What has happened, with both ids.
+    pub summary: String,
+    /// What has ended with the old cluster.
+    pub consequences: String,
 }
 
 /// A fault that is about to stop a real server.

@@ -58,7 +58,8 @@ mod topics;
 mod wall_clock;
 
 pub use attached::{
-    AttachedClusterDataKind, AttachedClusterStatus, FaultPrompt, UnavailableClusterData,
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterReplacement, FaultPrompt,
+    UnavailableClusterData,
 };
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, NodeName, QuorumRoleView};

@@ -6,6 +6,7 @@ use crate::support::child_process::OutputInTime;
 use crate::support::metadata::wait_for_topic_setting;
 use crate::support::{ServerProcess, free_ports, kafkarium_command};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_schemas::Json;
 use kafkarium_schemas::registry::{RegisterSchemaRequest, SchemaRegistry};
 use serde_json::{Value, json};
@@ -153,7 +154,8 @@ fn a_schema_can_be_larger_than_the_default_record() {
 #[test]
 fn a_registration_inside_a_query_does_not_wait_for_it() {
     let server = ServerProcess::start(&["--ephemeral"]);
-    let registry = SchemaRegistry::open(&server.bootstrap(), 1).expect("a registry");
+    let config = ConnectionConfig::plaintext(&server.bootstrap(), "test").expect("addresses");
+    let registry = SchemaRegistry::open(config, 1).expect("a registry");
     let request =
         RegisterSchemaRequest::from_json(&Json::from_fields([("schema", "\"int\"".into())]), false);
     let ids = registry.query(|snapshot| {

@@ -139,6 +139,7 @@ impl SchemasArgs {
             }
             SchemasCommand::Register { subject, file, kind, references, schema_path } => {
                 self.cluster.check_writable()?;
+                self.registry.check_default_registry(&self.cluster, &registry)?;
                 let files =
                     read_schema(file, *kind, references, schema_path.folders()?, &registry)?;
                 let versions =

@@ -22,6 +22,7 @@ use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::Entrance;
 use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
+use kafkarium_net::cluster_identity::ClusterIdentity;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::{Request, Response};
@@ -195,9 +196,24 @@ impl ConnectionArgs {
         }
     }
 
-    /// Whether the cluster that is named has no ports. It chooses nothing.
+    /// Whether the cluster that is named is simulated. It chooses nothing.
     pub(crate) fn is_simulated(&self) -> Result<bool, CliError> {
         Ok(matches!(self.named_cluster()?, Some(ChosenCluster::Named(own)) if own.is_simulated()))
+    }
+
+    /// The id of the chosen cluster, if a socket or a folder names it.
+    pub(super) fn named_cluster_id(&self) -> Option<&str> {
+        let ChosenCluster::Named(own) = self.chosen.get()? else { return None };
+        own.cluster_id()
+    }
+
+    /// The cluster that the brokers have to be in. A control socket reports its id in advance.
+    fn identity(&self) -> ClusterIdentity {
+        let id = match self.chosen.get() {
+            Some(ChosenCluster::Named(own) | ChosenCluster::Found(own)) => own.cluster_id(),
+            _ => None,
+        };
+        id.map(ClusterIdentity::of_control_socket).unwrap_or_default()
     }
 
     /// The bootstrap servers of the chosen cluster.
@@ -311,7 +327,7 @@ impl ConnectionArgs {
     }
 
     /// The settings of `--cluster` or `--command-config`.
-    fn settings(&self) -> Result<&ClientProperties, CliError> {
+    pub(crate) fn settings(&self) -> Result<&ClientProperties, CliError> {
         if let Some(settings) = self.settings.get() {
             return Ok(settings);
         }
@@ -365,7 +381,11 @@ impl ConnectionArgs {
             .connection_config(overrides)
             .map_err(|reason| CliError::new(wrong_exit, reason))?;
 
-        let config = ConnectionConfig { on_stall: Some(progress::print_wait), ..config };
+        let config = ConnectionConfig {
+            on_stall: Some(progress::print_wait),
+            identity: self.identity(),
+            ..config
+        };
         settings.warnings().iter().for_each(|note| output::print_notice(note));
         if config.skips_certificate_check() {
             output::print_notice(

@@ -163,6 +163,15 @@ pub(crate) fn leave_cluster(
         output::print_notice(&format!("Waiting for {pending}."));
     }
     cluster.wait_for_node_commands();
+    let abandoned = cluster.abandoned_faults();
+    if !abandoned.is_empty() {
+        output::print_notice(&format!(
+            "These faults stay in the cluster that {} first led to: {}.",
+            cluster.name(),
+            abandoned.join(", ")
+        ));
+        return Ok(false);
+    }
     if !print_active_faults(cluster) {
         return Ok(true);
     }

@@ -6,7 +6,8 @@ use crate::cli::common::runtime::new_runtime;
 use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
 use kafkarium_cluster::control_socket::ControlSocketClient;
-use kafkarium_command::CommandReplyJson;
+use kafkarium_cluster::execute::{HostIdentity, HostKind};
+use kafkarium_command::{CommandReplyJson, Reply};
 use kafkarium_config::data_dir;
 use kafkarium_live::procfs;
 use kafkarium_net::address::format_host_port;
@@ -75,9 +76,13 @@ impl OwnCluster {
         self.ports.get_or_init(|| BrokerPorts::fetch(&self.socket)).as_ref()
     }
 
-    /// Whether no broker has a port.
     pub(super) fn is_simulated(&self) -> bool {
-        self.ports().is_some_and(|ports| ports.all().next().is_none())
+        self.ports().is_some_and(|ports| ports.is_simulated)
+    }
+
+    /// The id that its brokers report to clients, if the host states it.
+    pub(super) fn cluster_id(&self) -> Option<&str> {
+        self.ports()?.cluster_id.as_deref()
     }
 
     /// Whether one of the bootstrap servers is a broker of this cluster.
@@ -131,6 +136,9 @@ impl OwnCluster {
 /// The ports of a cluster's brokers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct BrokerPorts {
+    /// A simulated cluster has no ports, whichever it reports.
+    is_simulated: bool,
+    cluster_id: Option<String>,
     /// Their address, unless `localhost` reaches them.
     host: Option<IpAddr>,
     running: Vec<u16>,
@@ -150,7 +158,20 @@ impl BrokerPorts {
             query_within(socket, "broker list", ANSWER_TIMEOUT)
         })?;
 
-        for broker in reply.data.as_array()? {
+        let brokers = reply.data.as_array()?;
+        if let Ok(identity) = HostIdentity::deserialize(&reply.data[0]) {
+            ports.is_simulated = identity.host_kind == HostKind::Simulated;
+            ports.cluster_id = identity.cluster_id;
+        } else {
+            // An older kafkarium does not state its kind, but only a simulated run has a link.
+            let link = query_within(socket, "url", ANSWER_TIMEOUT)?;
+            ports.is_simulated = link.ok || link.exit_code == Reply::FAILED;
+        }
+        if ports.is_simulated {
+            return Some(ports);
+        }
+
+        for broker in brokers {
             let Some(port) = broker["port"].as_u64().and_then(|port| u16::try_from(port).ok())
             else {
                 continue;
@@ -264,7 +285,7 @@ pub(crate) fn with_running_brokers(reason: String, servers: &str, is_default: bo
     let meant = running
         .iter()
         .filter_map(OwnCluster::ports)
-        .filter(|ports| is_default || ports.has_any(servers));
+        .filter(|ports| !ports.is_simulated && (is_default || ports.has_any(servers)));
     [reason].into_iter().chain(meant.filter_map(hint)).collect::<Vec<_>>().join("\n")
 }
 

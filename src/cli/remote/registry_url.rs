@@ -5,7 +5,7 @@
 
 use super::connection::ConnectionArgs;
 use crate::cli::common::output;
-use crate::cli::exit::CliError;
+use crate::cli::exit::{CliError, CliResult};
 use clap::Args;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_schemas::cache::SchemaCache;
@@ -83,6 +83,26 @@ impl RegistryUrlArgs {
     ) -> Result<Option<Arc<TopicSchemas>>, CliError> {
         let schemas = TopicSchemas { registry: self.build_schema_cache(cluster)?, files };
         Ok((!schemas.is_empty()).then(|| Arc::new(schemas)))
+    }
+
+    /// Fails if a socket or a folder names the cluster, and `registry` is only the default one,
+    /// which stores its schemas in another cluster.
+    pub(crate) fn check_default_registry(
+        &self,
+        cluster: &ConnectionArgs,
+        registry: &SchemaCache,
+    ) -> CliResult {
+        if self.config_with_registry(cluster)?.registry.is_none()
+            && let Some(named) = cluster.named_cluster_id()
+            && let Some(found) = registry.fetch_cluster_id()
+            && found != named
+        {
+            return Err(CliError::failed(format!(
+                "the schema registry at {DEFAULT_URL} belongs to another cluster ({found}) than \
+                 your kafkarium ({named}): name a registry with --schema-registry"
+            )));
+        }
+        Ok(())
     }
 
     /// The schema cache, for the default address if no registry is configured.

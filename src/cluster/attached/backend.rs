@@ -16,12 +16,13 @@ use kafkarium_command::{
     RunCommandDuration, command_docs, complete, parse_line,
 };
 use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
+use kafkarium_tasks::encodings::EncodingsLookup;
 use kafkarium_view::cluster_api::ClusterApi;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential,
-    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId,
-    TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary, TopicTailRequest,
-    ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterReplacement, ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview,
+    NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
+    SubmittedCommandId, TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary,
+    TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,6 +44,8 @@ pub struct AttachedBackend {
     shown_age_s: Option<u64>,
     /// The id of the prompt in the last view.
     shown_prompt: Option<u64>,
+    /// The replacement of the cluster that the last view has reported.
+    shown_replacement: Option<ClusterReplacement>,
 }
 
 /// The commands. Those that an attached cluster cannot execute come last, with the reason.
@@ -77,6 +80,7 @@ impl AttachedBackend {
             paused_at_ms: None,
             shown_age_s: None,
             shown_prompt: None,
+            shown_replacement: None,
         }
     }
 
@@ -103,6 +107,13 @@ impl Drop for AttachedBackend {
 impl ConsoleBackend for AttachedBackend {
     /// Builds the requested view. One that is paused, or that no broker updates, shows its age.
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
+        let replacement = self.cluster.replacement();
+        if replacement != self.shown_replacement {
+            self.shown_replacement = replacement;
+            self.paused_at_ms = None;
+            self.requests.encodings = EncodingsLookup::default();
+        }
+
         self.shown_age_s = self.view_age_seconds();
         let now_ms = self.cluster.inner.now_ms();
         let is_paused = request.at_ms.is_none() && self.paused_at_ms.is_some();

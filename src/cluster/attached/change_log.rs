@@ -38,6 +38,8 @@ pub(super) struct ChangeLog {
     pub(super) own_groups: BTreeSet<String>,
     /// The commands with which a lesson has changed something that it does not own.
     pub(super) foreign_changes: Vec<String>,
+    /// The faults that it cannot heal, because their cluster was replaced.
+    pub(super) abandoned_faults: Vec<String>,
     /// The number of commands that are changing something other than faults.
     pub(super) in_flight: usize,
     /// The user has left.

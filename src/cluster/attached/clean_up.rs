@@ -111,6 +111,10 @@ impl AttachedCluster {
     }
 
     fn remove(&self, resource: &Resource, details: &CreatedResource) -> Result<Removal, String> {
+        if let Some(replacement) = self.replacement() {
+            return Err(replacement.summary);
+        }
+
         let name = resource.name.clone();
         match resource.kind {
             ResourceKind::Topic if !self.owns(resource) => Ok(Removal::Kept(format!(

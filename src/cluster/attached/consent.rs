@@ -74,7 +74,7 @@ impl AttachedCluster {
             return Some(CHANGE_REFUSAL.to_owned());
         }
         if self.permission() != ChangePermission::ReadOnly {
-            return None;
+            return self.replacement_refusal();
         }
 
         let reason = match self.inner.is_read_only {

@@ -17,7 +17,7 @@ use kafkarium_admin::{AdminOutcome, Transport, queries};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
-use kafkarium_cluster::execute::broker_list_reply;
+use kafkarium_cluster::execute::{HostIdentity, HostKind, broker_list_reply};
 use kafkarium_cluster::published_incident::MEASUREMENTS;
 use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::PredicateResult;
@@ -124,6 +124,13 @@ pub fn unsupported_reason(
 impl AttachedCluster {
     /// Why a command is refused here.
     pub(super) fn command_rejection_reason(&self, command: &Command) -> Option<String> {
+        // Even the queries of a lesson are about what it has done in the first cluster.
+        if (is_node_fault(command) || self.inner.options.permission.is_for_lesson())
+            && let Some(reason) = self.replacement_refusal()
+        {
+            return Some(reason);
+        }
+
         let node_command = self.node_command();
         match unsupported_reason(command, node_command.as_ref()) {
             // A cluster that may not be changed gets no node command, whatever its options say.
@@ -237,10 +244,16 @@ impl AttachedCluster {
             Ok(command) => command,
             Err(reason) => return Reply::failed(reason),
         };
-        self.with_consent(&command, || match &command {
+        let earlier_replacement = self.replacement();
+        let reply = self.with_consent(&command, || match &command {
             Command::Topic(_) => self.execute_admin_command(&command),
             _ => self.execute_permitted(&command).into(),
-        })
+        });
+
+        // A `wait` may have found its condition in the new cluster.
+        let replacement =
+            self.replacement().filter(|last| Some(last) != earlier_replacement.as_ref());
+        reply.with_warnings(replacement.map(|replacement| replacement.summary))
     }
 
     /// Executes a command whose brokers are resolved to ids, and whose changes are allowed.
@@ -253,7 +266,10 @@ impl AttachedCluster {
             Command::Status(_) => self.current_status().into(),
             Command::Broker(BrokerCommand::List) => {
                 let cards = self.inner.lock_state().observer.broker_cards(0);
-                broker_list_reply(&Vec::from_iter(cards.iter().map(Into::into)))
+                let config = self.inner.workload.connection_config("");
+                let cluster_id = config.identity.id().map(str::to_owned);
+                let host = HostIdentity { host_kind: HostKind::Attached, cluster_id };
+                broker_list_reply(&Vec::from_iter(cards.iter().map(Into::into)), &host)
             }
             Command::Wait { predicate, within } => self
                 .with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within)),

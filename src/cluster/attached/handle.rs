@@ -3,6 +3,7 @@
 use super::observer_state::AttachedObserverState;
 use super::permission::ChangePermission;
 use super::poller::ClusterPoller;
+use super::replacement::{ReplacementDetector, follow_replacement};
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
@@ -35,6 +36,13 @@ pub struct AttachOptions {
     pub requests_per_s: u32,
     /// What commands may change, unless its entry forbids that.
     pub permission: ChangePermission,
+}
+
+impl AttachOptions {
+    pub(super) fn new_poller(&self) -> ClusterPoller {
+        ClusterPoller::new(self.requests_per_s)
+            .with_bootstrap_servers(self.config.addresses.clone())
+    }
 }
 
 pub(super) struct AttachedClusterInner {
@@ -107,9 +115,7 @@ impl AttachedCluster {
         let handle = runtime.handle().clone();
         let driver = {
             let _context = runtime.enter();
-            let poller = ClusterPoller::new(options.requests_per_s)
-                .with_bootstrap_servers(options.config.addresses.clone());
-            TcpClientDriver::from_config(poller, options.config.clone())
+            TcpClientDriver::from_config(options.new_poller(), options.config.clone())
         };
 
         let status = AttachedClusterStatus {
@@ -194,10 +200,16 @@ impl AttachedCluster {
 /// Observes the cluster until its last handle is dropped.
 async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDriver<ClusterPoller>) {
     let mut updated_at = None::<Instant>;
+    let mut detector = ReplacementDetector::default();
     loop {
+        let replacement = detector.poll(&driver).await;
+
         // The handle is released before the wait, so that this task does not keep it alive.
         {
             let Some(inner) = inner.upgrade() else { break };
+            if let Some(config) = replacement {
+                follow_replacement(&inner, &mut driver, config);
+            }
             if std::mem::take(&mut inner.lock_state().needs_refresh) {
                 driver.client.mark_all_polls_due();
                 // Callers that wait learn at once that responses are awaited.
@@ -208,7 +220,7 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDrive
                 updated_at = Some(Instant::now());
                 inner.workload.set_cluster_time(inner.now_ms());
                 inner.workload.set_connection_config(with_responding_brokers(
-                    &inner.options.config,
+                    driver.config(),
                     &driver.client,
                 ));
 

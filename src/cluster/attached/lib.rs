@@ -7,7 +7,8 @@
 //!
 //! `execute` runs commands. Every change passes through `consent`, which knows what is allowed and
 //! notes in `change_log` what a lesson has created. `faults` and `restart` act on nodes through the
-//! user's node command, which `node_actions` calls.
+//! user's node command, which `node_actions` calls. `replacement` ends all that if the addresses
+//! lead to another cluster.
 //!
 //! Invariants: no request changes the cluster unless the user allows it (`consent`). Data that the
 //! cluster refuses to return is missing, with a message, and the rest is shown. The request rate
@@ -45,6 +46,7 @@ mod pipelines;
 mod poller;
 mod preview;
 mod remote_state;
+mod replacement;
 mod requests;
 mod restart;
 mod side_effects;

@@ -132,6 +132,9 @@ impl AttachedCluster {
         if is_fault && observed.change_log.is_closed {
             return Err(NodeCommandError::Closed);
         }
+        if observed.coverage.attached.replacement.is_some() {
+            return Err(NodeCommandError::ClusterReplaced);
+        }
         if let Some((other, _)) = observed.faults.running.get(&action.node()) {
             return Err(NodeCommandError::Busy(*other));
         }
@@ -239,6 +242,9 @@ pub(super) fn describe_error(action: NodeAction, error: &NodeCommandError) -> St
             )
         }
         NodeCommandError::Closed => CLOSED_REFUSAL.to_owned(),
+        NodeCommandError::ClusterReplaced => {
+            format!("{call} has not run, because another cluster has replaced this one")
+        }
         NodeCommandError::Busy(other) => {
             format!(
                 "{call} cannot run yet: that for `{} {}` is still running",

@@ -86,6 +86,8 @@ pub(super) enum NodeCommandError {
     Busy(NodeAction),
     /// It was not started, because it injects a fault and the user has left.
     Closed,
+    /// It was not started, because another cluster has replaced the one that it is for.
+    ClusterReplaced,
 }
 
 /// A shell command that acts on a node of the cluster, and exits with 0 when that is done.

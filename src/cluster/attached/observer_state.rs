@@ -25,10 +25,10 @@ use kafkarium_observer::observation::{HostEventDescription, ObservedClusterInfo,
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::{
-    AttachedClusterDataKind, AttachedClusterStatus, BrokerState, ClusterView, GroupDetail,
-    GroupRow, GroupSort, GroupState, GroupSummaryOrder, HostCapabilities, Measured, PartitionName,
-    ReplicaSyncStatus, ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView,
-    TopicListView, TopicSort, ViewRequest,
+    AttachedClusterDataKind, AttachedClusterStatus, BrokerState, ClusterReplacement, ClusterView,
+    GroupDetail, GroupRow, GroupSort, GroupState, GroupSummaryOrder, HostCapabilities, Measured,
+    PartitionName, ReplicaSyncStatus, ReplicaView, TimelineEventKind, TopicConfigRow,
+    TopicConfigSourceView, TopicListView, TopicSort, ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -197,6 +197,32 @@ impl AttachedObserverState {
             predicates: Vec::new(),
             last_predicate_id: 0,
         }
+    }
+
+    /// Begins again for a cluster that has replaced the observed one. What callers have requested
+    /// stays, and so does the list of what this run has left in the old cluster.
+    pub(super) fn forget_cluster(&mut self, name: &str, replacement: ClusterReplacement) {
+        let before = &self.coverage.attached;
+        let status = AttachedClusterStatus {
+            is_locked: before.is_locked,
+            is_insecure: before.is_insecure,
+            needs_config: before.needs_config,
+            replacement: Some(replacement),
+            ..AttachedClusterStatus::default()
+        };
+        let new = AttachedObserverState::new(name, self.servers.clone(), status);
+        let old = std::mem::replace(self, new);
+
+        self.observer.continue_after(&old.observer);
+        self.scope.is_continuous = old.scope.is_continuous;
+        self.polls_everything = old.polls_everything;
+        self.predicates = old.predicates;
+        self.last_predicate_id = old.last_predicate_id;
+
+        self.change_log = old.change_log;
+        self.change_log.own_groups.clear();
+        self.faults.running = old.faults.running;
+        self.faults.restart = old.faults.restart;
     }
 
     /// Applies new responses, and the results of our own loads.

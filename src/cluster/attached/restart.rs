@@ -143,6 +143,9 @@ impl AttachedObserverState {
         if self.change_log.is_closed {
             return Some("kafkarium is ending");
         }
+        if self.coverage.attached.replacement.is_some() {
+            return Some("another cluster has replaced this one");
+        }
         self.faults.restart.as_ref()?.is_cancelled.then_some("it was cancelled")
     }
 }

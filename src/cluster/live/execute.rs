@@ -15,8 +15,8 @@ use crate::supervisor::is_broker_alive;
 use kafkarium_admin::Transport;
 use kafkarium_cluster::execute::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
-    ExecutedCommand, FaultEvent, ObservationTime, execute_undoable, read_status,
-    required_report_scope,
+    ExecutedCommand, FaultEvent, HostIdentity, HostKind, ObservationTime, execute_undoable,
+    read_status, required_report_scope,
 };
 use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
 use kafkarium_cluster::status::ClusterStatus;
@@ -141,7 +141,8 @@ impl LiveCluster {
 
         let controller = self.inner.host.lock_observer().observer.active_controller();
         let servers = self.inner.internal_bootstrap_preferring(controller);
-        TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())
+        TcpTransport::from_config(self.inner.own_client_config(&servers)?)
+            .map_err(|error| error.to_string())
     }
 
     fn execute_pause(&self, is_paused: bool) -> Reply {
@@ -366,6 +367,11 @@ impl ClusterCommandHost for LiveCluster {
 
     fn quorum_request_timeout_ms(&self) -> u64 {
         self.inner.config.quorum_request_timeout_ms
+    }
+
+    fn identity(&self) -> HostIdentity {
+        let cluster_id = Some(self.inner.lock_manifest().cluster_id().to_owned());
+        HostIdentity { host_kind: HostKind::Live, cluster_id }
     }
 
     fn list_nodes(&mut self) -> Vec<BrokerListCommandRow> {

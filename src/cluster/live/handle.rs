@@ -183,7 +183,8 @@ impl LiveCluster {
     pub fn open_schema_registry(&self) -> io::Result<Arc<SchemaRegistry>> {
         let replicas = self.inner.broker_ids().len().min(SCHEMAS_REPLICATION_FACTOR);
         let replicas = i16::try_from(replicas).expect("a small number");
-        SchemaRegistry::open(&self.inner.internal_bootstrap_servers(), replicas).map(Arc::new)
+        let config = self.inner.own_client_config(&self.inner.internal_bootstrap_servers());
+        SchemaRegistry::open(config.map_err(io::Error::other)?, replicas).map(Arc::new)
     }
 
     /// Decodes records with the schemas of a registry from now on: its own one, at this address.

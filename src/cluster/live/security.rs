@@ -15,6 +15,8 @@ use kafkarium_config::security::{client_files, users};
 use kafkarium_faults::{FaultCategory, LoginFault};
 use kafkarium_net::address::format_host_port;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties, SecurityProtocol};
+use kafkarium_net::cluster_identity::ClusterIdentity;
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::ids::BrokerId;
 use rustls::ServerConfig;
@@ -55,9 +57,20 @@ impl Supervisor {
         Some(addresses.join(","))
     }
 
+    /// Keeps the cluster's own clients out of one that has taken the port of a dead broker.
+    pub(super) fn cluster_identity(&self) -> ClusterIdentity {
+        ClusterIdentity::of_host(self.lock_manifest().cluster_id())
+    }
+
+    /// How the cluster's own clients reach these addresses of its plain listener.
+    pub(super) fn own_client_config(&self, servers: &str) -> Result<ConnectionConfig, String> {
+        let config = ConnectionConfig::plaintext(servers, "kafkarium")?;
+        Ok(ConnectionConfig { identity: self.cluster_identity(), ..config })
+    }
+
     /// A client of the brokers' plain listener.
     pub(super) fn connect_plaintext(&self) -> Result<TcpTransport, String> {
-        TcpTransport::new(&self.internal_bootstrap_servers(), "kafkarium")
+        TcpTransport::from_config(self.own_client_config(&self.internal_bootstrap_servers())?)
             .map_err(|error| error.to_string())
     }
 
@@ -103,7 +116,9 @@ impl LiveCluster {
             client_id: "kafkarium",
             is_insecure: false,
         };
-        self.inner.workload.set_connection_config(settings.connection_config(options)?);
+        let identity = self.inner.cluster_identity();
+        let config = ConnectionConfig { identity, ..settings.connection_config(options)? };
+        self.inner.workload.set_connection_config(config);
         Ok(())
     }
 

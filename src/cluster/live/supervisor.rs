@@ -471,7 +471,8 @@ impl Supervisor {
     fn publish_addresses(&self) {
         let servers = self.bootstrap_servers();
         self.host.lock_observer().observer.set_bootstrap_servers(servers);
-        self.workload.set_bootstrap_servers(&self.internal_bootstrap_servers());
+        self.workload
+            .set_bootstrap_servers(&self.internal_bootstrap_servers(), self.cluster_identity());
     }
 
     fn broker_config(&self, member: &ManifestBroker, rng: &mut Prng) -> BrokerConfig {

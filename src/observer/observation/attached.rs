@@ -24,6 +24,16 @@ impl Observer {
         observer
     }
 
+    /// Lets a new observer take the place of that of another cluster. The ids of its events follow
+    /// the old ones, so that their readers miss none.
+    pub fn continue_after(&mut self, old: &Observer) {
+        self.timeline.events_mut().start_after(old.timeline.events().last_id());
+        if let Some(url) = old.http_url() {
+            self.set_http_url(url);
+        }
+        self.changes.record_state_change();
+    }
+
     /// Later events happened after this time, in milliseconds; `None`: at their own time.
     pub fn set_earliest_event_time(&mut self, since_ms: Option<u64>) {
         self.timeline.events_mut().since_ms = since_ms;

@@ -25,6 +25,7 @@ pub use state::{
 
 use crate::CompatibilityLevel;
 use error::registry_error;
+use kafkarium_net::config::ConnectionConfig;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -91,26 +92,22 @@ impl SharedSchemaRegistryState {
 pub struct SchemaRegistry {
     shared: Arc<SharedSchemaRegistryState>,
     store: SchemasTopicThread,
-    servers: String,
+    connection: ConnectionConfig,
     /// Locked by the current change.
     write_lock: Mutex<()>,
 }
 
 impl SchemaRegistry {
-    /// Starts to read the schemas of a cluster with plain text. Creates their topic if it is
-    /// missing, with this replication factor.
+    /// Starts to read the schemas of a cluster. Creates their topic if it is missing, with this
+    /// replication factor.
     ///
     /// # Errors
     /// If the operating system cannot start a thread.
-    pub fn open(servers: &str, replicas: i16) -> io::Result<SchemaRegistry> {
+    pub fn open(mut connection: ConnectionConfig, replicas: i16) -> io::Result<SchemaRegistry> {
+        connection.client_id = topic_client::CLIENT_ID.to_owned();
         let shared = Arc::new(SharedSchemaRegistryState::default());
-        let store = SchemasTopicThread::start(servers, replicas, Arc::clone(&shared))?;
-        Ok(SchemaRegistry {
-            shared,
-            store,
-            servers: servers.to_owned(),
-            write_lock: Mutex::default(),
-        })
+        let store = SchemasTopicThread::start(connection.clone(), replicas, Arc::clone(&shared))?;
+        Ok(SchemaRegistry { shared, store, connection, write_lock: Mutex::default() })
     }
 
     /// The id of the cluster with the schemas.
@@ -118,7 +115,7 @@ impl SchemaRegistry {
     /// # Errors
     /// If no broker responds.
     pub fn cluster_id(&self) -> Result<String, RegistryError> {
-        topic_client::fetch_cluster_id(&self.servers)
+        topic_client::fetch_cluster_id(&self.connection)
             .map_err(|reason| registry_error(50002, reason))
     }
 

@@ -20,6 +20,7 @@ use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
@@ -34,7 +35,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// Our `client.id`.
-const CLIENT_ID: &str = "kafkarium-schemas";
+pub(super) const CLIENT_ID: &str = "kafkarium-schemas";
 /// How long one step may wait.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before the topic is created again.
@@ -61,7 +62,7 @@ impl SchemasTopicThread {
     /// Starts the thread. It retries until the topic exists and its leader is ready, and then reads
     /// and writes it.
     pub(super) fn start(
-        servers: &str,
+        config: ConnectionConfig,
         replicas: i16,
         shared: Arc<SharedSchemaRegistryState>,
     ) -> io::Result<SchemasTopicThread> {
@@ -69,14 +70,12 @@ impl SchemasTopicThread {
         let (requests, receiver) = mpsc::unbounded_channel();
         let is_stopped = Arc::new(AtomicBool::new(false));
 
-        let servers = servers.to_owned();
         let ending = Arc::clone(&is_stopped);
         let thread = std::thread::Builder::new().name("schemas".to_owned()).spawn(move || {
             while !ending.load(Ordering::Acquire) {
-                match ensure_topic(&servers, replicas).and_then(|()| check_high_watermark(&servers))
-                {
+                match ensure_topic(&config, replicas).and_then(|()| check_high_watermark(&config)) {
                     Ok(()) => {
-                        runtime.block_on(run_topic_client(&servers, &shared, receiver));
+                        runtime.block_on(run_topic_client(&config, &shared, receiver));
                         return;
                     }
                     Err(reason) => shared.lock().error = Some(reason),
@@ -105,8 +104,9 @@ impl Drop for SchemasTopicThread {
 }
 
 /// Creates the topic if it does not exist.
-fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
-    let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+fn ensure_topic(config: &ConnectionConfig, replicas: i16) -> Result<(), String> {
+    let mut transport =
+        TcpTransport::from_config(config.clone()).map_err(|error| error.to_string())?;
 
     let config = |name, value: String| {
         CreatableTopicConfig::default()
@@ -141,9 +141,10 @@ fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
 /// Checks that the leader has every acknowledged record below its high watermark. After a restart
 /// that takes a moment, in which a consumer would reach the end too early, and in which the leader
 /// lists no latest offset (KIP-207).
-fn check_high_watermark(servers: &str) -> Result<(), String> {
+fn check_high_watermark(config: &ConnectionConfig) -> Result<(), String> {
     const LATEST: i64 = -1;
-    let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+    let mut transport =
+        TcpTransport::from_config(config.clone()).map_err(|error| error.to_string())?;
     let name = || TopicName(StrBytes::from_static_str(SCHEMAS_TOPIC));
 
     let request = MetadataRequest::default()
@@ -182,8 +183,9 @@ fn check_high_watermark(servers: &str) -> Result<(), String> {
     }
 }
 
-pub(super) fn fetch_cluster_id(servers: &str) -> Result<String, String> {
-    let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+pub(super) fn fetch_cluster_id(config: &ConnectionConfig) -> Result<String, String> {
+    let mut transport =
+        TcpTransport::from_config(config.clone()).map_err(|error| error.to_string())?;
     let nothing = MetadataRequest::default().with_topics(Some(Vec::new()));
     match transport.send(DestinationBroker::Any, Request::Metadata(nothing))? {
         Response::Metadata(response) => {
@@ -204,16 +206,15 @@ struct PendingRegistryWrite {
 
 /// Reads and writes until all senders of write requests are dropped.
 async fn run_topic_client(
-    servers: &str,
+    config: &ConnectionConfig,
     shared: &SharedSchemaRegistryState,
     mut requests: mpsc::UnboundedReceiver<SchemaTopicWrite>,
 ) {
     let consumer_options =
         ConsumerOptions { start: StartOffset::Earliest, ..ConsumerOptions::default() };
-    let mut reader = TcpClientDriver::new(
+    let mut reader = TcpClientDriver::from_config(
         Consumer::new(&[SCHEMAS_TOPIC.to_owned()], consumer_options),
-        servers,
-        CLIENT_ID,
+        config.clone(),
     );
 
     let producer_options = ProducerOptions {
@@ -221,7 +222,7 @@ async fn run_topic_client(
         creates_topics: false,
         ..ProducerOptions::default()
     };
-    let mut writer = TcpClientDriver::new(Producer::new(producer_options), servers, CLIENT_ID);
+    let mut writer = TcpClientDriver::from_config(Producer::new(producer_options), config.clone());
 
     let mut in_flight: VecDeque<PendingRegistryWrite> = VecDeque::new();
     loop {

@@ -7,20 +7,29 @@ use crate::msg::Cmd;
 use crate::overlays::Dialog;
 use crate::overlays::output::CommandOutputDialog;
 use crate::overlays::toast::Toast;
+use crate::pen::wrap;
 use crate::screen::Screen;
 use kafkarium_command::{Command, ConsoleCommandOutcome, RunCommandDuration, TopicCommand};
 use kafkarium_view::{
-    BrokerState, ClusterView, ConsoleCommandReply, PartitionName, TimelineEvent, TimelineEventKind,
+    BrokerState, ClusterReplacement, ClusterView, ConsoleCommandReply, PartitionName,
+    TimelineEvent, TimelineEventKind,
 };
 use std::sync::Arc;
 
 /// The width of a link in its dialog, which fits the smallest terminal.
 const LINK_COLUMNS: usize = 52;
+/// The same for a notice.
+const NOTICE_COLUMNS: u16 = 52;
 /// How long the selection waits for a new topic to appear in a view.
 const NEW_TOPIC_WAIT_MS: u64 = 30_000;
 
 /// A new view: new events are announced, and selections follow.
 pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
+    let mut cmds = match replacement_of(&view) {
+        Some(new) if replacement_of(&model.view) != Some(new) => on_cluster_replaced(model, new),
+        _ => Vec::new(),
+    };
+
     model.view = Arc::clone(&view);
     toast_new_events(model, &view);
     super::changes::open_fault_prompt(model);
@@ -31,8 +40,7 @@ pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
         model.now_ms < *until_ms && !is_filtering && is_topic_selected(model, topic)
     });
 
-    let cmds =
-        Screen::ALL.iter().copied().flat_map(|screen| (screen.spec().on_view)(model)).collect();
+    cmds.extend(Screen::ALL.iter().copied().flat_map(|screen| (screen.spec().on_view)(model)));
 
     // A screen replaces a selection that its view lacks.
     if let Some((topic, until_ms)) = created
@@ -41,6 +49,21 @@ pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
         select_new_topic(model, topic, until_ms);
     }
     cmds
+}
+
+fn replacement_of(view: &ClusterView) -> Option<&ClusterReplacement> {
+    view.host.attached.as_ref()?.replacement.as_ref()
+}
+
+/// Forgets an attached cluster whose addresses now lead to another one. A dialog reports that in
+/// place of the open ones, so that what the user is typing into them reaches no screen.
+fn on_cluster_replaced(model: &mut Model, replacement: &ClusterReplacement) -> Vec<Cmd> {
+    super::on_cluster_switched(model);
+
+    let text = format!("{}. {}.", replacement.summary, replacement.consequences);
+    model.overlays.clear();
+    show_output(model, "The cluster has changed".to_owned(), wrap(&text, NOTICE_COLUMNS));
+    vec![Cmd::CloseTail, Cmd::RunSql(None)]
 }
 
 /// Whether both the Cluster and the Topics screen have selected a topic.

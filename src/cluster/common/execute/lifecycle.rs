@@ -13,6 +13,7 @@ use kafkarium_faults::Fault;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::BrokerState;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 /// Executes `start`, `stop`, `kill` and other commands for a broker.
@@ -147,13 +148,31 @@ pub(super) fn execute_broker_command(
         BrokerCommand::List => {
             let mut brokers = host.list_nodes();
             brokers.retain(|node| !host.is_dedicated_controller(node.id));
-            Ok(broker_list_reply(&brokers))
+            Ok(broker_list_reply(&brokers, &host.identity()))
         }
     }
 }
 
+/// What runs the brokers of a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HostKind {
+    Live,
+    /// Its ports exist only in the simulation, and another cluster may have the real ones.
+    Simulated,
+    Attached,
+}
+
+/// What a host states in each row of `broker list`, so that a client knows what the port leads to.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct HostIdentity {
+    pub host_kind: HostKind,
+    /// The id that the brokers report to clients; `None` while it is unknown.
+    pub cluster_id: Option<String>,
+}
+
 /// The reply to `broker list`.
-pub fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
+pub fn broker_list_reply(brokers: &[BrokerListCommandRow], host: &HostIdentity) -> Reply {
     let line = |broker: &BrokerListCommandRow| {
         let BrokerListCommandRow { id, port, leaders, .. } = broker;
         let rack = broker.rack.as_ref().map(|rack| format!("rack {rack:<4}  ")).unwrap_or_default();
@@ -165,6 +184,7 @@ pub fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
         json!({
             "broker": broker.id.0, "port": broker.port, "state": broker.state.name(), "reason": reason,
             "leaders": broker.leaders, "replicas": broker.replicas, "rack": broker.rack,
+            "host_kind": host.host_kind, "cluster_id": host.cluster_id,
         })
     };
 

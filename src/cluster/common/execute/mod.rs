@@ -27,7 +27,7 @@ pub use crate::status::BrokerListCommandRow;
 pub use demo::start_demo;
 pub use error::{CommandError, CommandResult};
 pub use faults::FaultEvent;
-pub use lifecycle::broker_list_reply;
+pub use lifecycle::{HostIdentity, HostKind, broker_list_reply};
 pub use status::read_status;
 pub use undo::{ExecutedCommand, execute_undoable};
 
@@ -156,6 +156,8 @@ pub trait ClusterCommandHost {
     fn is_dedicated_controller(&self, id: BrokerId) -> bool;
     /// `controller.quorum.request.timeout.ms`.
     fn quorum_request_timeout_ms(&self) -> u64;
+    /// The kind of this host, and the id of its cluster.
+    fn identity(&self) -> HostIdentity;
     /// Every node with its state and counts, by id.
     fn list_nodes(&mut self) -> Vec<BrokerListCommandRow>;
 

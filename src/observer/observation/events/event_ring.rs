@@ -594,6 +594,12 @@ impl EventRing {
         )
     }
 
+    /// Makes the ids of an empty ring follow `last_id`.
+    pub(crate) fn start_after(&mut self, last_id: u64) {
+        assert!(self.ring.is_empty(), "the ids of a ring have no gap");
+        self.last_id = last_id;
+    }
+
     /// The ongoing entries without the ring, for a recording, whose states share one ring.
     pub(crate) fn clone_ongoing(&self) -> EventRing {
         EventRing {

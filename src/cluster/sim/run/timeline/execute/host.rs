@@ -13,7 +13,7 @@ use kafkarium_admin::Transport;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
-    ObservationTime,
+    HostIdentity, HostKind, ObservationTime,
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
@@ -177,6 +177,12 @@ impl ClusterCommandHost for SimTimeline {
     fn quorum_request_timeout_ms(&self) -> u64 {
         let node = self.world().nodes.values().next().expect("a cluster has nodes");
         node.config.cluster.quorum_request_timeout_ms
+    }
+
+    fn identity(&self) -> HostIdentity {
+        let node = self.world().nodes.values().next();
+        let cluster_id = node.map(|node| node.config.cluster.cluster_id.clone());
+        HostIdentity { host_kind: HostKind::Simulated, cluster_id }
     }
 
     fn list_nodes(&mut self) -> Vec<BrokerListCommandRow> {
