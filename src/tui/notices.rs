@@ -21,22 +21,38 @@ use tui_input::Input;
 const FILTER_CELLS: u16 = 30;
 /// A lower terminal has no row for the steps of a failover.
 const FAILOVER_FROM_ROWS: u16 = 20;
+/// From this height on, the timeline lists events beside those steps and the effect of `K`.
+const SPARE_ROW_FROM_ROWS: u16 = 30;
 
 fn has_last_row(model: &Model) -> bool {
     model.filter_input.is_some() || model.pending_confirm.is_some() || kill_preview::is_shown(model)
 }
 
-/// The failover that the screen follows. A timeline with the focus gets its row back.
+/// The failover that the screen follows. A timeline with the focus gets its row back, unless
+/// it has led to the past and has a row to spare.
 fn failover(model: &Model) -> Option<&FailoverSteps> {
-    let is_cluster = model.screen == Screen::Cluster && model.cluster.pane != ClusterPane::Timeline;
+    let has_spare_row = model.area.height >= SPARE_ROW_FROM_ROWS || !kill_preview::is_shown(model);
+    let has_row =
+        model.cluster.pane != ClusterPane::Timeline || (model.view.is_past() && has_spare_row);
+    let is_cluster = model.screen == Screen::Cluster && has_row;
     let is_records =
         model.visible_records_screen().is_some_and(|records| !records.detail.is_expanded);
     let is_shown = (is_cluster || is_records)
         && model.overlays.is_empty()
-        && model.past.is_none()
         && !model.is_in_page
         && model.area.height >= FAILOVER_FROM_ROWS;
     if is_shown { model.view.health.failover.as_ref() } else { None }
+}
+
+/// Removes a message that the row of the failover repeats. On a small terminal, it would take the
+/// last row of the timeline.
+pub(crate) fn drop_repeated_toast(model: &mut Model) {
+    if let Some(toast) = model.toasts.last()
+        && toast.body.is_empty()
+        && failover(model).is_some_and(|steps| failover_row::repeats(steps, &toast.title))
+    {
+        model.toasts.pop();
+    }
 }
 
 /// The rows below the message.

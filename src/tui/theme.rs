@@ -435,6 +435,7 @@ fn readable_light_ansi16(text: Color, background: Color) -> Color {
             Color::Green => Color::Blue,
             Color::LightGreen | Color::Cyan => Color::LightBlue,
             Color::LightMagenta => Color::Magenta,
+            Color::Gray | Color::DarkGray if background == Color::LightCyan => Color::Black,
             Color::Gray => Color::DarkGray,
             Color::White => Color::Black,
             readable => readable,

@@ -169,11 +169,6 @@ impl ConfirmDialog {
         }
     }
 
-    /// Adds the effect that the cluster predicts.
-    pub(crate) fn add_predicted_effect(&mut self, text: &str) {
-        text.clone_into(&mut self.predicted_effect);
-    }
-
     /// The effects, and below them who uses the thing, the request, and the same command of Kafka's
     /// tools.
     fn lines(&self, theme: &Theme, cells: u16) -> Vec<StyledLine> {

@@ -368,7 +368,7 @@ fn on_confirmation_forecast(model: &mut Model, forecast: CommandEffectPreview) -
         }
         // An attached cluster learns more over time. Elsewhere only the figures would differ.
         _ if has_changed || question.typed_name.is_some() => {
-            question.add_predicted_effect(&effect.text)
+            question.predicted_effect = effect.text
         }
         _ => {}
     }

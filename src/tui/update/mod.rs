@@ -27,6 +27,7 @@ use super::keymap;
 use super::list::input as list_input;
 use super::model::{Model, PressedKeyLabel};
 use super::msg::{Cmd, DialogResponse, Msg};
+use super::notices;
 use super::overlays::forms::save::save_lesson_form;
 use super::overlays::{Dialog, DialogContext};
 use super::screen::Screen;
@@ -130,6 +131,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     cmds.extend(records::after_update(model));
     if !is_tick {
         selection::after_update(model, is_input);
+        notices::drop_repeated_toast(model);
     }
     cmds.extend(kill_preview::refresh(model));
     cmds.extend(broker::request_if_due(model));

@@ -63,6 +63,20 @@ fn describe_steps(steps: &FailoverSteps, is_attached: bool, detail: Detail) -> V
     all
 }
 
+/// Whether the row says all that a sentence does, such as the reply `Broker 2 is dead.`
+pub(crate) fn repeats(steps: &FailoverSteps, sentence: &str) -> bool {
+    let state = match steps.state {
+        BrokerState::Suspended if steps.is_started => "running again",
+        _ if steps.is_started => "up",
+        BrokerState::Killed => "dead",
+        BrokerState::PowerLost => "without power",
+        BrokerState::Stopped | BrokerState::Stopping => "stopped",
+        BrokerState::Suspended => "suspended",
+        _ => return false,
+    };
+    sentence == format!("Broker {} is {state}.", steps.broker)
+}
+
 pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, steps: &FailoverSteps, is_attached: bool) {
     let theme = pen.theme;
     let pieces = |detail| {

@@ -7,7 +7,9 @@ use crate::support::console::{assert_shows, patch_view};
 use kafkarium_command::DisplayRecord;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::Msg;
-use kafkarium_view::{NetworkMessagesView, TailUpdate, ViewTimeMode};
+use kafkarium_view::{
+    BrokerId, BrokerState, FailoverSteps, NetworkMessagesView, TailUpdate, ViewTimeMode,
+};
 
 /// A failover that is recorded.
 fn console(columns: u16, rows: u16) -> FakeConsole {
@@ -194,6 +196,24 @@ fn a_second_back_or_on_reaches_another_view_where_few_are_recorded() {
 }
 
 #[test]
+fn the_steps_of_a_failover_stay_in_the_past_beside_the_timeline() {
+    let mut console = console(80, 24);
+    console.keys("[");
+    patch_view(&mut console, |view| {
+        view.health.failover = Some(FailoverSteps {
+            broker: BrokerId(2),
+            state: BrokerState::Killed,
+            fenced_after_ms: None,
+            elected: 0,
+            is_started: false,
+            in_sync_after_ms: None,
+            missed_records: 0,
+        });
+    });
+    assert_shows(&console.text(), &["Broker 2:  ✓ killed  ○ fenced", "−60 s"]);
+}
+
+#[test]
 fn wire_blames_a_filter_only_in_the_present() {
     for (keys, reason) in [("3", "changes the filter"), ("3[", "Old messages are not kept.")] {
         let mut console = console(80, 24);
@@ -315,7 +335,7 @@ fn no_records_are_requested_in_the_past() {
 
 #[test]
 fn presenter_mode_shows_each_key_for_three_seconds() {
-    let mut console = console(120, 36);
+    let mut console = console(160, 45);
     console.keys("l");
     assert!(console.model.pressed_key.is_none());
     console.send(Msg::Tick(1_000));

@@ -29,7 +29,7 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
     assert!(line.starts_with("rewind --to "), "{line}");
     sim.execute(&line);
     assert!(sim.at_ms() < now_ms, "the clock goes back");
-    assert_eq!(press(&mut sim.consoles[1], '}'), Some(format!("rewind --to {now_ms}ms")));
+    assert_eq!(press(&mut sim.consoles[1], '}').as_deref(), Some("rewind --end"));
     let forecast =
         CommandEffectPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
     press(&mut sim.consoles[1], 'K');

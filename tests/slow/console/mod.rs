@@ -7,6 +7,7 @@ mod columns;
 mod controllers;
 mod dashboard;
 mod end_to_end;
+mod failover;
 mod faults;
 mod first_jobs;
 mod habits;

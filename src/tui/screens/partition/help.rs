@@ -6,5 +6,5 @@ pub(super) const PARAGRAPHS: &[&str] = &[
      record, so that you see where logs diverge.",
     "┃ is the high watermark: consumers read up to there. ┊ is the last stable offset, where \
      consumers with read_committed stop. A replica will truncate hatched records, because its \
-     leader does not have them.",
+     leader does not have them. Dots after the end of a log are records that the replica lacks.",
 ];
