@@ -8,7 +8,7 @@
 //!
 //! Not here: the rules of access.
 
-use super::{AdminError, Transport, send_request, str_bytes, with_retries};
+use super::{AdminError, Transport, send_change, send_request, str_bytes, with_retries};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
@@ -506,9 +506,10 @@ fn add(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<ChangedA
     let acls = change.acls();
     let request =
         CreateAclsRequest::default().with_creations(acls.iter().map(to_acl_creation).collect());
-    let response = send_request!(transport, DestinationBroker::Any, CreateAcls, request)?;
+    let response = send_change!(transport, DestinationBroker::Any, CreateAcls, request)?;
     for result in &response.results {
-        check_acl_error(result.error_code, result.error_message.as_ref())?;
+        check_acl_error(result.error_code, result.error_message.as_ref())
+            .map_err(AdminError::of_change)?;
     }
     Ok(ChangedAcls {
         verb: "Added",
@@ -529,11 +530,16 @@ fn remove(
     let request =
         DeleteAclsRequest::default().with_filters(existing.iter().map(to_delete_filter).collect());
 
-    let response = send_request!(transport, DestinationBroker::Any, DeleteAcls, request)?;
+    // Only this request is repeated, because the ACLs may be gone after the first one.
+    let response = with_retries(transport, |transport| {
+        send_change!(transport, DestinationBroker::Any, DeleteAcls, request.clone())
+    })?;
     for result in &response.filter_results {
-        check_acl_error(result.error_code, result.error_message.as_ref())?;
+        check_acl_error(result.error_code, result.error_message.as_ref())
+            .map_err(AdminError::of_change)?;
         for acl in &result.matching_acls {
-            check_acl_error(acl.error_code, acl.error_message.as_ref())?;
+            check_acl_error(acl.error_code, acl.error_message.as_ref())
+                .map_err(AdminError::of_change)?;
         }
     }
     Ok(ChangedAcls {

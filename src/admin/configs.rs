@@ -4,8 +4,10 @@
 //!
 //! Not here: the settings and their valid values, which the brokers know.
 
+use super::retry::repeat_at_any_broker;
 use super::{
-    AdminError, Transport, check_error, format_counted_noun, send_request, str_bytes, with_retries,
+    AdminError, Transport, check_change_error, check_error, format_counted_noun, send_change,
+    send_request, str_bytes, with_retries,
 };
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -401,14 +403,16 @@ pub(super) fn alter_entities(
     let (.., to) = resolve_config_resource(first);
     let request = IncrementalAlterConfigsRequest::default()
         .with_resources(changes.iter().map(to_alter_resource).collect());
-    let response = send_request!(transport, to, IncrementalAlterConfigs, request)?;
+    let response = repeat_at_any_broker(transport, to, |transport| {
+        send_change!(transport, to, IncrementalAlterConfigs, request.clone())
+    })?;
 
     for result in &response.responses {
         let entity = changes.iter().map(|(entity, ..)| entity).find(|entity| {
             let (kind, name, _) = resolve_config_resource(entity);
             kind == result.resource_type && name == result.resource_name.as_str()
         });
-        check_error(
+        check_change_error(
             &entity.unwrap_or(first).to_string(),
             result.error_code,
             result.error_message.as_ref(),

@@ -1,23 +1,26 @@
 //! `topic delete-records` and `topic empty`.
 //!
 //! Invariant: the first error is returned with the name of its partition. Records that other
-//! leaders have deleted before it stay deleted, and the error names their partitions.
+//! leaders have deleted before it stay deleted, and the error names their partitions. A deletion
+//! up to the high watermark that may have happened is read back, because a second one would also
+//! delete the records that were written since.
 
 use super::{
-    AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request, with_retries,
+    AdminError, TIMEOUT_MS, Transport, check_change_error, format_counted_noun, topics,
+    unpack_response, with_retries,
 };
-use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
-use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
-use kafkarium_client::DestinationBroker;
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{PartitionArg, PartitionTarget, Reply};
+use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The offset in DeleteRecords that stands for the high watermark.
 const HIGH_WATERMARK: i64 = -1;
@@ -59,21 +62,18 @@ pub(super) fn delete_records(
     before: Option<i64>,
     transport: &mut dyn Transport,
 ) -> Result<TrimmedPartition, AdminError> {
-    let topic = super::topics::fetch_current_topic(&partition.topic, transport)?;
-    let found = topic.partitions.iter().find(|part| part.partition_index == partition.partition);
-    let found =
-        found.ok_or_else(|| AdminError::new(format!("there is no partition {partition}")))?;
+    let mut deletion = RecordDeletion::new(&partition.topic, before.unwrap_or(HIGH_WATERMARK));
+    with_retries(transport, |transport| {
+        let mut topic = topics::fetch_current_topic(&partition.topic, transport)?;
+        topic.partitions.retain(|part| part.partition_index == partition.partition);
+        if topic.partitions.is_empty() {
+            return Err(AdminError::new(format!("there is no partition {partition}")));
+        }
+        deletion.attempt(&topic, transport)
+    })?;
 
-    let before = before.unwrap_or(HIGH_WATERMARK);
-    let mut starts = BTreeMap::new();
-    raise_log_starts(
-        &partition.topic,
-        std::slice::from_ref(found),
-        before,
-        &mut starts,
-        transport,
-    )?;
-    Ok(TrimmedPartition { partition: partition.clone(), log_start: starts[&partition.partition] })
+    let log_start = deletion.log_starts[&partition.partition];
+    Ok(TrimmedPartition { partition: partition.clone(), log_start })
 }
 
 /// Deletes the records of all partitions of a topic.
@@ -81,13 +81,12 @@ pub(super) fn empty_topic(
     name: &str,
     transport: &mut dyn Transport,
 ) -> Result<EmptiedTopic, AdminError> {
-    // An attempt can fail before it reaches the partitions that an earlier one has emptied.
-    let mut log_starts = BTreeMap::new();
+    let mut deletion = RecordDeletion::new(name, HIGH_WATERMARK);
     let result = with_retries(transport, |transport| {
-        let topic = super::topics::fetch_current_topic(name, transport)?;
-        raise_log_starts(name, &topic.partitions, HIGH_WATERMARK, &mut log_starts, transport)
+        deletion.attempt(&topics::fetch_current_topic(name, transport)?, transport)
     });
 
+    let log_starts = deletion.log_starts;
     match result {
         Ok(()) => Ok(EmptiedTopic { name: name.to_owned(), log_starts }),
         Err(error) if log_starts.is_empty() => Err(error),
@@ -101,60 +100,133 @@ pub(super) fn empty_topic(
     }
 }
 
-/// Deletes the records below an offset, and adds each new log start offset to `starts`, even if
-/// another partition fails. Nothing is deleted if one of them has no leader.
-fn raise_log_starts(
-    topic: &str,
-    partitions: &[MetadataResponsePartition],
+/// The deletion of the records below an offset, over all of its attempts.
+struct RecordDeletion<'a> {
+    topic: &'a str,
     before: i64,
-    starts: &mut BTreeMap<i32, i64>,
-    transport: &mut dyn Transport,
-) -> Result<(), AdminError> {
-    let name_of = |number: i32| format!("{topic}-{number}");
+    /// The new log start offset of each partition that is done.
+    log_starts: BTreeMap<i32, i64>,
+    /// The partitions whose leader may have deleted records without confirming it.
+    unconfirmed: BTreeSet<i32>,
+}
 
-    let mut by_leader: BTreeMap<BrokerId, Vec<DeleteRecordsPartition>> = BTreeMap::new();
-    for partition in partitions {
-        let number = partition.partition_index;
-        if partition.leader_id.0 < 0 {
-            return Err(AdminError::from_code(
-                &name_of(number),
-                ErrorCode::LeaderNotAvailable,
-                None,
-            ));
-        }
-        let requested =
-            DeleteRecordsPartition::default().with_partition_index(number).with_offset(before);
-        by_leader.entry(BrokerId(partition.leader_id.0)).or_default().push(requested);
+impl RecordDeletion<'_> {
+    fn new(topic: &str, before: i64) -> RecordDeletion<'_> {
+        RecordDeletion { topic, before, log_starts: BTreeMap::new(), unconfirmed: BTreeSet::new() }
     }
 
-    for (leader, partitions) in by_leader {
-        let requested = DeleteRecordsTopic::default()
-            .with_name(to_topic_name(topic))
-            .with_partitions(partitions);
-        let request = DeleteRecordsRequest::default()
-            .with_timeout_ms(TIMEOUT_MS)
-            .with_topics(vec![requested]);
-        let response =
-            send_request!(transport, DestinationBroker::Broker(leader), DeleteRecords, request)?;
-
-        let results = response.topics.iter().flat_map(|topic| &topic.partitions);
-        let deleted = results.clone().filter(|result| result.error_code == ErrorCode::None.code());
-        starts.extend(deleted.map(|result| (result.partition_index, result.low_watermark)));
-
-        for result in results {
-            // The response has no message.
-            let is_compacted = result.error_code == ErrorCode::PolicyViolation.code();
-            let reason = is_compacted.then(|| "its cleanup.policy does not include delete".into());
-            check_error(&name_of(result.partition_index), result.error_code, reason.as_ref())?;
-        }
+    fn name_of(&self, number: i32) -> String {
+        format!("{}-{number}", self.topic)
     }
 
-    match partitions.iter().find(|partition| !starts.contains_key(&partition.partition_index)) {
-        Some(missing) => {
-            Err(AdminError::new(format!("the response lacks {}", name_of(missing.partition_index))))
+    /// Deletes records in the partitions that are not done. Nothing is deleted if one of them has
+    /// no leader.
+    fn attempt(
+        &mut self,
+        topic: &MetadataResponseTopic,
+        transport: &mut dyn Transport,
+    ) -> Result<(), AdminError> {
+        if self.before == HIGH_WATERMARK && transport.reports_changes() {
+            self.read_back(topic, transport)?;
         }
-        None => Ok(()),
+
+        let mut by_leader: BTreeMap<BrokerId, Vec<i32>> = BTreeMap::new();
+        for partition in &topic.partitions {
+            let number = partition.partition_index;
+            if self.log_starts.contains_key(&number) {
+                continue;
+            }
+            if partition.leader_id.0 < 0 {
+                let name = self.name_of(number);
+                return Err(AdminError::from_code(&name, ErrorCode::LeaderNotAvailable, None));
+            }
+            by_leader.entry(BrokerId(partition.leader_id.0)).or_default().push(number);
+        }
+
+        let requests = by_leader.iter().map(|(leader, numbers)| (*leader, self.request(numbers)));
+        let mut first_error = None;
+        for (leader, result) in transport.send_all(requests.collect(), has_error) {
+            let result =
+                unpack_response!(DeleteRecords, result.map_err(AdminError::unanswered_change));
+            for &number in &by_leader[&leader] {
+                let response = result.as_ref().map_err(AdminError::clone);
+                match response.and_then(|response| self.find_log_start(response, number)) {
+                    Ok(log_start) => _ = self.log_starts.insert(number, log_start),
+                    Err(error) => {
+                        self.unconfirmed.extend(error.may_have_changed.then_some(number));
+                        first_error.get_or_insert(error);
+                    }
+                }
+            }
+        }
+
+        let Some(error) = first_error else { return Ok(()) };
+        Err(AdminError { may_have_changed: !self.unconfirmed.is_empty(), ..error })
     }
+
+    fn request(&self, numbers: &[i32]) -> Request {
+        let partition = DeleteRecordsPartition::default().with_offset(self.before);
+        let partitions =
+            numbers.iter().map(|number| partition.clone().with_partition_index(*number));
+        let topic = DeleteRecordsTopic::default()
+            .with_name(to_topic_name(self.topic))
+            .with_partitions(partitions.collect());
+        Request::DeleteRecords(
+            DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]),
+        )
+    }
+
+    /// The new log start offset of a partition in a response, or its error.
+    fn find_log_start(
+        &self,
+        response: &DeleteRecordsResponse,
+        number: i32,
+    ) -> Result<i64, AdminError> {
+        let name = self.name_of(number);
+        let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let Some(result) = results.find(|result| result.partition_index == number) else {
+            return Err(AdminError::new(format!("the response lacks {name}")));
+        };
+
+        // The response has no message.
+        let is_compacted = result.error_code == ErrorCode::PolicyViolation.code();
+        let reason = is_compacted.then(|| "its cleanup.policy does not include delete".into());
+        check_change_error(&name, result.error_code, reason.as_ref())?;
+        Ok(result.low_watermark)
+    }
+
+    /// Counts the unconfirmed partitions as done if they are empty, and fails otherwise.
+    fn read_back(
+        &mut self,
+        topic: &MetadataResponseTopic,
+        transport: &mut dyn Transport,
+    ) -> Result<(), AdminError> {
+        let mut topic = topic.clone();
+        topic.partitions.retain(|partition| self.unconfirmed.contains(&partition.partition_index));
+        let (starts, ends) = topics::fetch_offset_ranges(&topic, transport);
+
+        while let Some(&number) = self.unconfirmed.first() {
+            let name = self.name_of(number);
+            let (Some(&start), Some(&end)) = (starts.get(&number), ends.get(&number)) else {
+                return Err(AdminError::new_retriable(format!(
+                    "{name} has no leader that answers"
+                )));
+            };
+            if start < end {
+                return Err(AdminError::new(format!(
+                    "the deletion in {name} is not confirmed, and its offsets are {start} to {end}"
+                )));
+            }
+            self.unconfirmed.remove(&number);
+            self.log_starts.insert(number, start);
+        }
+        Ok(())
+    }
+}
+
+fn has_error(response: &Response) -> bool {
+    let Response::DeleteRecords(response) = response else { return true };
+    response.topics.iter().flat_map(|topic| &topic.partitions).any(|one| one.error_code != 0)
 }
 
 /// Fails if the name of a partition is also that of a topic, or if that is unknown.

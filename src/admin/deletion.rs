@@ -42,10 +42,10 @@ pub(crate) fn delete_all<'a>(
     let mut deletion = Deletion { kind, names: Vec::new() };
     let mut seen = BTreeSet::new();
     for name in names.iter().filter(|name| seen.insert(*name)) {
-        let deleted = with_retries(transport, |transport| match kind {
+        let deleted = match kind {
             Kind::Topic => topics::delete(name, transport),
-            Kind::Group => groups::delete(name, transport),
-        });
+            Kind::Group => with_retries(transport, |transport| groups::delete(name, transport)),
+        };
         match deleted {
             Ok(()) => deletion.names.push((name, true)),
             Err(error) if if_exists && error.is_not_found() => deletion.names.push((name, false)),

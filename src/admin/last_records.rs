@@ -48,8 +48,7 @@ pub(crate) fn find_start_offset(
         };
 
         if !part.error.is_none() {
-            let reason = format!("{partition}: {}", part.error);
-            return Err(AdminError::from_code_and_reason(part.error, reason));
+            return Err(AdminError::from_code(&partition.to_string(), part.error, None).of_leader());
         }
         if let Some(error) = unparsable_batch_error(partition, offset, part) {
             return Err(AdminError::new(error.message));

@@ -4,7 +4,7 @@
 //!
 //! Invariants: output comes from responses of the cluster. An error has Kafka's name for it and the
 //! broker's message. Retriable errors, for example during an election of the controller, are
-//! retried until the timeout.
+//! retried until the timeout, by the rule in [`retry`].
 //!
 //! Requests return a type, such as [`TopicDescription`], and `Reply::from` renders it last.
 //! [`queries`] returns those types to other code, and [`reassignment`] moves partitions.
@@ -13,6 +13,7 @@
 #![forbid(unsafe_code)]
 
 pub mod acls;
+mod all_brokers;
 mod brokers;
 pub mod configs;
 pub mod current_metadata;
@@ -28,6 +29,7 @@ pub mod queries;
 mod quorum;
 mod quotas;
 pub mod reassignment;
+pub mod retry;
 pub mod runner;
 #[cfg(test)]
 mod tests;
@@ -48,17 +50,40 @@ use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
 use kafkarium_command::{
-    BrokerCommand, Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply,
-    ScramUserCommand, TopicCommand, UserLoginFaultCommand,
+    BrokerCommand, Command, ConfigCommand, ElectCommand, PartialResult, QuorumCommand,
+    ReassignCommand, Reply, ScramUserCommand, TopicCommand, UserLoginFaultCommand,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
+use retry::{retry_or_explain, with_retries};
 use std::time::Duration;
+
+/// The results of requests to several brokers, in the order of the requests.
+pub type BrokerResults = Vec<(BrokerId, Result<Response, ClientRequestError>)>;
+
+/// The result of [`Transport::look_up_topic`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TopicLookup {
+    Unknown,
+    Absent,
+    /// The id is nil before Kafka 2.8.
+    Present {
+        id: TopicId,
+        partition_count: usize,
+    },
+}
+
+impl TopicLookup {
+    fn partition_count(self) -> Option<usize> {
+        let TopicLookup::Present { partition_count, .. } = self else { return None };
+        Some(partition_count)
+    }
+}
 
 /// Sends requests to a cluster and returns the responses.
 pub trait Transport {
-    /// Sends a request and waits for the response. An error describes the connection.
+    /// Sends a request once, and waits for the response. An error describes the connection.
     fn send(
         &mut self,
         to: DestinationBroker,
@@ -74,6 +99,44 @@ pub trait Transport {
     ) -> Result<Response, ClientRequestError> {
         self.send(to, request)
     }
+
+    /// Sends requests to several brokers, at the same time if the transport can. Otherwise it sends
+    /// one after the other, and none after a response for which `is_refusal` holds.
+    fn send_all(
+        &mut self,
+        requests: Vec<(BrokerId, Request)>,
+        is_refusal: fn(&Response) -> bool,
+    ) -> BrokerResults {
+        let mut results = Vec::new();
+        for (broker, request) in requests {
+            let result = self.send(DestinationBroker::Broker(broker), request);
+            let is_last = result.as_ref().is_ok_and(is_refusal);
+            results.push((broker, result));
+            if is_last {
+                break;
+            }
+        }
+        results
+    }
+
+    /// The same for responses that the command can do without.
+    fn send_all_best_effort(&mut self, requests: Vec<(BrokerId, Request)>) -> BrokerResults {
+        let mut results = Vec::new();
+        for (broker, request) in requests {
+            results
+                .push((broker, self.send_best_effort(DestinationBroker::Broker(broker), request)));
+        }
+        results
+    }
+
+    /// Looks a topic up before a change, so that the result can be read back if the response is
+    /// lost. It takes no simulated time, on which lessons depend.
+    fn look_up_topic(&mut self, _name: &str) -> TopicLookup {
+        TopicLookup::Unknown
+    }
+
+    /// Waits briefly until the brokers that answer know a new topic. A simulated cluster does not.
+    fn wait_for_new_topic(&mut self, _name: &str, _id: TopicId, _replicas: &[BrokerId]) {}
 
     /// Sends a request that only reads to several brokers, and returns the responses that arrive
     /// soon. A transport that cannot do that returns none.
@@ -91,8 +154,9 @@ pub trait Transport {
     /// Takes an error after which the command tries again, to report a long wait.
     fn on_retry(&mut self, _error: &AdminError) {}
 
-    /// Whether to continue after the timeout, despite this error: it waits in that case.
-    fn wait_past_timeout(&mut self, _error: &AdminError) -> bool {
+    /// Whether to continue after the timeout, when the attempts so far have taken `elapsed`. It
+    /// waits in that case.
+    fn wait_past_timeout(&mut self, _error: &AdminError, _elapsed: Duration) -> bool {
         false
     }
 
@@ -135,6 +199,10 @@ pub trait Transport {
         None
     }
 }
+
+/// The end of the message for a change that the cluster has not confirmed.
+pub const UNKNOWN_OUTCOME: &str =
+    "the outcome is unknown: the command may have made its change, so check before you repeat it";
 
 /// The timeout that requests give a broker, in milliseconds.
 const TIMEOUT_MS: i32 = 10_000;
@@ -253,9 +321,14 @@ fn run_topic_command(
         }
 
         TopicCommand::Create { name, partitions, replicas, assignment, config, if_not_exists } => {
-            let created = with_retries(transport, |transport| {
-                topics::create(name, *partitions, *replicas, assignment.as_ref(), config, transport)
-            });
+            let created = topics::create(
+                name,
+                *partitions,
+                *replicas,
+                assignment.as_ref(),
+                config,
+                transport,
+            );
             return match created {
                 Err(error)
                     if *if_not_exists && error.code == Some(ErrorCode::TopicAlreadyExists) =>
@@ -282,9 +355,7 @@ fn run_topic_command(
         }
         TopicCommand::DeleteRecords { target, before } => {
             delete_records::refuse_ambiguous(target, transport)?;
-            let trimmed = with_retries(transport, |transport| {
-                delete_records::delete_records(&target.partition, *before, transport)
-            })?;
+            let trimmed = delete_records::delete_records(&target.partition, *before, transport)?;
             let effect = TopicEffect::RecordsDeleted { log_start_offset: trimmed.log_start };
             return Ok(AdminOutcome::with_effect(effect, trimmed));
         }
@@ -306,6 +377,11 @@ pub struct AdminError {
     pub no_response: Option<ClientRequestErrorKind>,
     /// The broker's error code.
     code: Option<ErrorCode>,
+    /// Whether the cluster may have made a change that it has not confirmed.
+    may_have_changed: bool,
+    /// The reason for the first request without a response. Lessons compare it, because the final
+    /// reason depends on the number of retries.
+    first_failure: Option<String>,
 }
 
 impl AdminError {
@@ -320,7 +396,48 @@ impl AdminError {
 
     /// An error without a response.
     fn no_response(error: ClientRequestError) -> AdminError {
-        AdminError { no_response: Some(error.kind), ..AdminError::new(error.message) }
+        AdminError {
+            no_response: Some(error.kind),
+            is_retriable: error.is_retriable,
+            first_failure: Some(error.message.clone()),
+            ..AdminError::new(error.message)
+        }
+    }
+
+    /// The same for a request that changes something.
+    fn unanswered_change(error: ClientRequestError) -> AdminError {
+        AdminError { may_have_changed: error.may_have_arrived, ..AdminError::no_response(error) }
+    }
+
+    /// This error of a broker, as its response to a change. Some codes can follow a write.
+    fn of_change(self) -> AdminError {
+        let may_have_changed = matches!(
+            self.code,
+            Some(
+                ErrorCode::RequestTimedOut
+                    | ErrorCode::NetworkException
+                    | ErrorCode::NotCoordinator
+                    | ErrorCode::CoordinatorNotAvailable
+            )
+        );
+        AdminError { may_have_changed, ..self }
+    }
+
+    /// This error of a broker, as its response to a read of a partition that it leads by the
+    /// metadata. Kafka's `OffsetFetcherUtils` retries these codes.
+    fn of_leader(self) -> AdminError {
+        let is_failover = matches!(
+            self.code,
+            Some(
+                ErrorCode::OffsetNotAvailable
+                    | ErrorCode::ReplicaNotAvailable
+                    | ErrorCode::KafkaStorageError
+                    | ErrorCode::FencedLeaderEpoch
+                    | ErrorCode::UnknownLeaderEpoch
+                    | ErrorCode::UnknownTopicOrPartition
+            )
+        );
+        AdminError { is_retriable: self.is_retriable || is_failover, ..self }
     }
 
     /// An error code of the broker, with a message of our own.
@@ -330,14 +447,17 @@ impl AdminError {
 
     /// Whether a later attempt may succeed, because a broker is failing over or cannot be reached.
     pub fn is_temporary(&self) -> bool {
-        use ClientRequestErrorKind::{
-            Authentication, OtherCluster, ReadOnly, UnsupportedApi, UnsupportedField,
-        };
-        match self.no_response {
-            Some(Authentication | OtherCluster | ReadOnly | UnsupportedApi | UnsupportedField)
-            | None => self.is_retriable,
-            Some(_) => true,
-        }
+        self.is_retriable || self.no_response.is_some_and(ClientRequestErrorKind::is_temporary)
+    }
+
+    /// Whether a broker of another cluster has answered, after which nothing may be repeated.
+    pub fn is_other_cluster(&self) -> bool {
+        self.no_response == Some(ClientRequestErrorKind::OtherCluster)
+    }
+
+    /// For a value that a cluster may refuse to return. A failover is no reason to do without it.
+    fn default_unless_retriable<T: Default>(self) -> Result<T, AdminError> {
+        if self.is_retriable { Err(self) } else { Ok(T::default()) }
     }
 
     /// Whether a topic, a partition or a group does not exist.
@@ -349,17 +469,33 @@ impl AdminError {
     fn with_progress(self, progress: &str, transport: &dyn Transport) -> AdminError {
         // With the code of a denial, its explanation would later replace the whole message.
         let code = if self.is_not_found() { self.code } else { None };
+        let first_failure = self.compared_reason().map(|reason| format!("{progress}: {reason}"));
         let reason = format!("{progress}: {}", self.into_message(transport));
-        AdminError { code, ..AdminError::new(reason) }
+        AdminError { code, first_failure, ..AdminError::new(reason) }
+    }
+
+    /// What lessons compare in place of the message, if anything.
+    fn compared_reason(&self) -> Option<String> {
+        self.first_failure.clone().or_else(|| self.may_have_changed.then(|| self.reason.clone()))
     }
 
     /// The reply of the command that failed.
     fn into_reply(self, transport: &dyn Transport) -> Reply {
+        let error_code = self.code;
+        let compared = self.compared_reason();
+        let reason = self.into_message(transport);
+
+        let partial = compared.filter(|cause| *cause != reason).map(|cause| PartialResult {
+            text: String::new(),
+            data: serde_json::Value::Null,
+            cause,
+            missing_partitions: Vec::new(),
+        });
         Reply::Failed {
-            error_code: self.code,
-            reason: self.into_message(transport),
+            error_code,
+            reason,
             exit_code: Reply::FAILED,
-            partial: None,
+            partial: partial.map(Box::new),
         }
     }
 
@@ -369,7 +505,13 @@ impl AdminError {
             .code
             .filter(|code| permissions::is_authorization_error(*code))
             .and_then(|error| transport.explain_denial(error, &self.reason));
-        missing.unwrap_or(self.reason)
+        let message = missing.unwrap_or(self.reason);
+
+        if self.may_have_changed && transport.reports_changes() {
+            format!("{message}; {UNKNOWN_OUTCOME}")
+        } else {
+            message
+        }
     }
 
     /// An error of Kafka about a resource, with the broker's message if there is one.
@@ -406,47 +548,44 @@ fn check_error(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), 
     }
 }
 
-/// Repeats an attempt until it succeeds, fails for good or the time is over.
-fn with_retries<T>(
-    transport: &mut dyn Transport,
-    mut attempt: impl FnMut(&mut dyn Transport) -> Result<T, AdminError>,
-) -> Result<T, AdminError> {
-    loop {
-        match attempt(transport) {
-            Err(error) if error.is_retriable && transport.wait_before_retry(RETRY_BACKOFF) => {
-                transport.on_retry(&error)
-            }
-            Err(error)
-                if (error.is_retriable || error.no_response.is_some())
-                    && transport.wait_past_timeout(&error) => {}
-            outcome => return outcome,
-        }
-    }
+/// The same for the response to a change.
+fn check_change_error(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), AdminError> {
+    check_error(what, code, message).map_err(AdminError::of_change)
 }
 
-/// The same, with the message for the user as its error.
-fn retry_or_explain<T>(
-    transport: &mut dyn Transport,
-    attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
-) -> Result<T, String> {
-    with_retries(transport, attempt).map_err(|failure| failure.into_message(transport))
-}
-
-/// Sends a request and unpacks the response.
-macro_rules! send_request {
-    ($transport:expr, $to:expr, $kind:ident, $request:expr) => {
-        match $transport.send($to, kafkarium_protocol::codec::Request::$kind($request)) {
+/// Unpacks the result of a request.
+macro_rules! unpack_response {
+    ($kind:ident, $result:expr) => {
+        match $result {
             Ok(kafkarium_protocol::codec::Response::$kind(response)) => Ok(response),
-            Ok(_) => Err(super::AdminError::new(concat!(
+            Ok(_) => Err($crate::AdminError::new(concat!(
                 "the response to ",
                 stringify!($kind),
                 " has an unexpected type"
             ))),
-            Err(reason) => Err(super::AdminError::no_response(reason)),
+            Err(error) => Err(error),
         }
     };
 }
+use unpack_response;
+
+/// Sends a request with [`retry::send_read`], and unpacks the response.
+macro_rules! send_request {
+    ($transport:expr, $to:expr, $kind:ident, $request:expr) => {{
+        let request = kafkarium_protocol::codec::Request::$kind($request);
+        $crate::unpack_response!($kind, $crate::retry::send_read($transport, $to, request))
+    }};
+}
 use send_request;
+
+/// Sends a change once, and unpacks the response.
+macro_rules! send_change {
+    ($transport:expr, $to:expr, $kind:ident, $request:expr) => {{
+        let result = $transport.send($to, kafkarium_protocol::codec::Request::$kind($request));
+        $crate::unpack_response!($kind, result.map_err($crate::AdminError::unanswered_change))
+    }};
+}
+use send_change;
 
 /// Metadata of one topic, or of all.
 fn fetch_metadata(
@@ -454,13 +593,8 @@ fn fetch_metadata(
     transport: &mut dyn Transport,
 ) -> Result<MetadataResponse, AdminError> {
     let names = topic.map(|name| vec![name.to_owned()]);
-    match transport
-        .send(DestinationBroker::Any, ClientMetadataCache::build_request(names.as_deref(), false))
-    {
-        Ok(Response::Metadata(response)) => Ok(response),
-        Ok(_) => Err(AdminError::new("the response to Metadata has an unexpected type")),
-        Err(reason) => Err(AdminError::no_response(reason)),
-    }
+    let request = ClientMetadataCache::build_request(names.as_deref(), false);
+    unpack_response!(Metadata, retry::send_read(transport, DestinationBroker::Any, request))
 }
 
 /// A text as the string type of Kafka's messages.

@@ -6,8 +6,8 @@
 //! Not here: the placement of replicas and its output (`reassignment`).
 
 use super::{
-    AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request,
-    to_wire_broker_id,
+    AdminError, TIMEOUT_MS, Transport, check_change_error, check_error, format_counted_noun,
+    send_change, send_request, to_wire_broker_id, with_retries,
 };
 use kafka_protocol::messages::MetadataRequest;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
@@ -80,12 +80,16 @@ pub(super) fn alter_reassignments(
     let request = AlterPartitionReassignmentsRequest::default()
         .with_timeout_ms(TIMEOUT_MS)
         .with_topics(topics.collect());
+    let mut may_have_changed = false;
     let response = send_to_controller(
         transport,
-        |transport, to| send_request!(transport, to, AlterPartitionReassignments, request.clone()),
+        |transport, to| {
+            let result = send_change!(transport, to, AlterPartitionReassignments, request.clone());
+            result.inspect_err(|error| may_have_changed |= error.may_have_changed)
+        },
         |response| response.error_code,
     )?;
-    check_error("reassign", response.error_code, response.error_message.as_ref())?;
+    check_change_error("reassign", response.error_code, response.error_message.as_ref())?;
 
     let mut rejected = RejectedMoves::new();
     let mut first = None;
@@ -93,9 +97,11 @@ pub(super) fn alter_reassignments(
         for part in &topic.partitions {
             let partition =
                 PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            if let Err(error) =
-                check_error(&partition.to_string(), part.error_code, part.error_message.as_ref())
-            {
+            if let Err(error) = check_change_error(
+                &partition.to_string(),
+                part.error_code,
+                part.error_message.as_ref(),
+            ) {
                 rejected.insert(partition, error.reason.clone());
                 first.get_or_insert(error);
             }
@@ -103,7 +109,10 @@ pub(super) fn alter_reassignments(
     }
 
     match first {
-        Some(error) if rejected.len() == moves.len() => Err(error),
+        Some(error) if rejected.len() == moves.len() => Err(AdminError {
+            may_have_changed: may_have_changed || error.may_have_changed,
+            ..error
+        }),
         _ => Ok(rejected),
     }
 }
@@ -148,13 +157,13 @@ pub(super) fn list_reassignments(
 
 /// Sends a request that only the controller handles. With KRaft any broker forwards it, and with
 /// ZooKeeper the others return NOT_CONTROLLER. Then it goes to the controller that the metadata
-/// names.
+/// names. The request has to be safe to repeat.
 fn send_to_controller<T>(
     transport: &mut dyn Transport,
-    send: impl Fn(&mut dyn Transport, DestinationBroker) -> Result<T, AdminError>,
+    mut send: impl FnMut(&mut dyn Transport, DestinationBroker) -> Result<T, AdminError>,
     error_code: impl Fn(&T) -> i16,
 ) -> Result<T, AdminError> {
-    let response = send(transport, DestinationBroker::Any)?;
+    let response = with_retries(transport, |transport| send(transport, DestinationBroker::Any))?;
     if ErrorCode::from_code(error_code(&response)) != ErrorCode::NotController {
         return Ok(response);
     }
@@ -166,10 +175,7 @@ fn send_to_controller<T>(
         return Ok(response);
     }
 
-    // The metadata names a controller that has failed until its session ends.
-    let redirected =
-        send(transport, DestinationBroker::Broker(super::from_wire_broker_id(controller)));
-    redirected.map_err(|error| AdminError { is_retriable: true, ..error })
+    send(transport, DestinationBroker::Broker(super::from_wire_broker_id(controller)))
 }
 
 /// The partitions that move.
@@ -277,7 +283,7 @@ fn request_elections(
         .with_topic_partitions((!topics.is_empty()).then_some(topics));
     let response = send_to_controller(
         transport,
-        |transport, to| send_request!(transport, to, ElectLeaders, request.clone()),
+        |transport, to| send_change!(transport, to, ElectLeaders, request.clone()),
         |response| {
             // With ZooKeeper, each partition has the error.
             let first = response
@@ -288,7 +294,7 @@ fn request_elections(
             first.map_or(response.error_code, |partition| partition.error_code)
         },
     )?;
-    check_error("elect", response.error_code, None)?;
+    check_change_error("elect", response.error_code, None)?;
 
     let mut unchanged = 0;
     for topic in &response.replica_election_results {
@@ -298,7 +304,7 @@ fn request_elections(
                 unchanged += 1;
                 continue;
             }
-            check_error(&name, part.error_code, part.error_message.as_ref())?;
+            check_change_error(&name, part.error_code, part.error_message.as_ref())?;
             elected.push(name);
         }
     }

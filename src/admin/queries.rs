@@ -4,7 +4,9 @@
 
 use crate::configs::{self, DescribedSetting};
 use crate::groups::{self, GroupReport, ListedGroup};
-use crate::{ListedTopic, TopicDescription, Transport, retry_or_explain, topics, transactions};
+use crate::{
+    AdminError, ListedTopic, TopicDescription, Transport, retry_or_explain, topics, transactions,
+};
 use kafkarium_command::{ConfigResourceArg, NameListArgs};
 
 /// All topics, with the internal ones last.
@@ -21,7 +23,7 @@ pub fn topic(name: &str, transport: &mut dyn Transport) -> Result<TopicDescripti
 /// All groups, in the order of their names.
 pub fn groups(transport: &mut dyn Transport) -> Result<Vec<ListedGroup>, String> {
     let list = groups::list::list_groups(&NameListArgs::default(), false, transport);
-    list.map(|list| list.groups).map_err(|error| error.into_message(transport))
+    Ok(require_complete(list, transport)?.groups)
 }
 
 /// A group with its offsets.
@@ -40,6 +42,17 @@ pub fn settings(
 
 /// All transactional ids, in their order.
 pub fn transactional_ids(transport: &mut dyn Transport) -> Result<Vec<String>, String> {
-    let list = retry_or_explain(transport, transactions::list)?;
+    let list = require_complete(transactions::list(transport), transport)?;
     Ok(list.0.iter().map(|(state, _)| state.transactional_id.to_string()).collect())
+}
+
+/// A list for which every broker has answered.
+fn require_complete<T>(
+    list: Result<(T, Option<AdminError>), AdminError>,
+    transport: &dyn Transport,
+) -> Result<T, String> {
+    match list {
+        Ok((list, None)) => Ok(list),
+        Ok((_, Some(error))) | Err(error) => Err(error.into_message(transport)),
+    }
 }

@@ -2,7 +2,10 @@
 //!
 //! Not here: how brokers apply them (`engine/quota`).
 
-use super::{AdminError, Transport, check_error, send_request, str_bytes, with_retries};
+use super::{
+    AdminError, Transport, check_change_error, check_error, send_change, send_request, str_bytes,
+    with_retries,
+};
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
 use kafka_protocol::protocol::StrBytes;
@@ -100,9 +103,9 @@ fn alter_quotas(
             .collect(),
     );
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
-    let response = send_request!(transport, DestinationBroker::Any, AlterClientQuotas, request)?;
+    let response = send_change!(transport, DestinationBroker::Any, AlterClientQuotas, request)?;
     for entry in &response.entries {
-        check_error(&target.to_string(), entry.error_code, entry.error_message.as_ref())?;
+        check_change_error(&target.to_string(), entry.error_code, entry.error_message.as_ref())?;
     }
 
     Ok(AlteredQuotas { target: target.clone(), values })

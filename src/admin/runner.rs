@@ -5,11 +5,11 @@
 //! without a response is sent next. After a connection error all requests are repeated, as Kafka's
 //! admin client finds the leader again.
 
-use super::{AdminOutcome, Transport, run_with_outcome};
+use super::{AdminError, AdminOutcome, Transport, run_with_outcome};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
-    OutgoingClientRequest,
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult,
+    ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::codec::{Request, Response};
@@ -59,7 +59,7 @@ impl Transport for AdminReplayTransport<'_> {
                     .get_or_insert(NextAdminCommandStep::Send(to, Box::new(request)))
             }
         }
-        Err(ClientRequestError::connection_failed("the request is not sent yet"))
+        Err(ClientRequestError::no_such_broker("the request is not sent yet"))
     }
 
     fn wait_before_retry(&mut self, pause: Duration) -> bool {
@@ -81,7 +81,7 @@ pub trait ReplayableAdminOperation {
     type Outcome;
     fn execute(&self, transport: &mut dyn Transport) -> Self::Outcome;
     /// The result if no broker answered in time.
-    fn failure_outcome(&self, reason: String) -> Self::Outcome;
+    fn failure_outcome(&self, error: AdminError) -> Self::Outcome;
 }
 
 impl ReplayableAdminOperation for Command {
@@ -92,8 +92,8 @@ impl ReplayableAdminOperation for Command {
             .unwrap_or_else(|| Reply::unavailable(format!("`{self}` is not for a cluster")).into())
     }
 
-    fn failure_outcome(&self, reason: String) -> AdminOutcome {
-        Reply::failed(reason).into()
+    fn failure_outcome(&self, error: AdminError) -> AdminOutcome {
+        Reply::failed(error.reason).into()
     }
 }
 
@@ -195,8 +195,11 @@ impl<D: ReplayableAdminOperation> Client for NonBlockingAdminClient<D> {
                 self.addresses = ClientMetadataCache::default().update(&response);
                 self.steps.push(CompletedAdminCommandStep::Response(response));
             }
-            ClientRequestResult::Failed(reason) if now_ms >= self.deadline_ms => {
-                self.reply = Some(self.operation.failure_outcome(reason.message))
+            ClientRequestResult::Failed(reason)
+                if now_ms >= self.deadline_ms
+                    || reason.kind == ClientRequestErrorKind::OtherCluster =>
+            {
+                self.reply = Some(self.operation.failure_outcome(AdminError::no_response(reason)))
             }
             ClientRequestResult::Failed(_) => {
                 self.steps.clear();

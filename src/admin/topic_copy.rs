@@ -11,7 +11,7 @@ use super::permissions::is_authorization_error;
 use super::topics::{self, EARLIEST, LATEST};
 use super::{
     AdminError, TIMEOUT_MS, Transport, check_error, fetch_metadata, from_wire_broker_id,
-    retry_or_explain, send_request, str_bytes, with_retries,
+    retry_or_explain, send_request, str_bytes, unpack_response, with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -25,6 +25,7 @@ use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::values::KeyValueArg;
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -353,7 +354,7 @@ fn try_list_offsets(
         }
     }
 
-    let mut found = BTreeMap::new();
+    let mut requests = Vec::new();
     for (leader, wanted) in by_leader {
         let topic = |(name, parts)| {
             ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(parts)
@@ -362,16 +363,17 @@ fn try_list_offsets(
             .with_replica_id(m::BrokerId(-1))
             .with_isolation_level(i8::from(is_committed))
             .with_topics(wanted.into_iter().map(topic).collect());
-        let response = send_request!(
-            transport,
-            DestinationBroker::Broker(from_wire_broker_id(m::BrokerId(leader))),
-            ListOffsets,
-            request
-        )?;
+        requests.push((BrokerId(leader), Request::ListOffsets(request)));
+    }
+
+    let mut found = BTreeMap::new();
+    for (_, result) in transport.send_all(requests, |_| false) {
+        let response = unpack_response!(ListOffsets, result.map_err(AdminError::no_response))?;
         for topic in response.topics {
             for part in topic.partitions {
                 let at = TopicPartition::new(&topic.name.0, part.partition_index);
-                check_error(&at.to_string(), part.error_code, None)?;
+                check_error(&at.to_string(), part.error_code, None)
+                    .map_err(AdminError::of_leader)?;
                 found.insert(at, part.offset);
             }
         }
@@ -406,9 +408,8 @@ pub fn create_topic(
         }
     }
 
-    retry_or_explain(transport, |transport| {
-        topics::create(name, Some(partitions), Some(replicas), None, &wanted, transport)
-    })?;
+    topics::create(name, Some(partitions), Some(replicas), None, &wanted, transport)
+        .map_err(|error| error.into_message(transport))?;
     Ok(left_out)
 }
 

@@ -1,17 +1,20 @@
 //! `topic list`, `describe`, `create`, `alter`, `delete`.
 //!
 //! Invariants: `create` returns when every partition has a leader, `delete` when the topic is no
-//! longer in the metadata.
+//! longer in the metadata. A broker repeats a change if the controller fails, so even the first
+//! response can refuse what the command itself has done: the outcome is unknown then.
 //!
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
 use super::current_metadata::fetch_current_metadata;
+use super::retry::{retry_change, send_read};
 use super::topic_results::{
     AlteredTopic, CreatedTopic, ListedTopic, PartitionDescription, TopicDescription, TopicList,
 };
 use super::{
-    AdminError, RETRY_BACKOFF, TIMEOUT_MS, TopicDifference, Transport, check_error, fetch_metadata,
-    from_wire_broker_ids, send_request, str_bytes, to_wire_broker_id, with_retries,
+    AdminError, RETRY_BACKOFF, TIMEOUT_MS, TopicDifference, TopicLookup, Transport,
+    check_change_error, fetch_metadata, from_wire_broker_ids, send_change, send_request, str_bytes,
+    to_wire_broker_id, with_retries,
 };
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
@@ -34,7 +37,7 @@ use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
 use kafkarium_command::{ConfigResourceArg, NameListArgs, PartitionArg, TopicCommand};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
 use std::collections::BTreeMap;
 
 /// The timestamps with which ListOffsets requests the first and the next offset.
@@ -247,7 +250,7 @@ pub(super) fn list_offsets(
         by_leader.entry(partition.leader_id.0).or_default().push(wanted);
     }
 
-    let mut found = BTreeMap::new();
+    let mut requests = Vec::new();
     for (leader, partitions) in by_leader {
         let topic = ListOffsetsTopic::default()
             .with_name(to_topic_name(&topic_name_of(topic)))
@@ -255,11 +258,12 @@ pub(super) fn list_offsets(
         let request = ListOffsetsRequest::default()
             .with_replica_id(WireBrokerId(-1))
             .with_topics(vec![topic]);
+        requests.push((BrokerId(leader), Request::ListOffsets(request)));
+    }
+
+    let mut found = BTreeMap::new();
+    for (_, result) in transport.send_all_best_effort(requests) {
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
-        let result = transport.send_best_effort(
-            DestinationBroker::Broker(BrokerId(leader)),
-            Request::ListOffsets(request),
-        );
         let Ok(Response::ListOffsets(response)) = result else { continue };
         let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
         found.extend(
@@ -330,6 +334,15 @@ pub(super) fn create(
     config: &[KeyValueArg],
     transport: &mut dyn Transport,
 ) -> Result<CreatedTopic, AdminError> {
+    let wanted = TopicCommand::Create {
+        name: name.to_owned(),
+        partitions,
+        replicas,
+        assignment: assignment.cloned(),
+        config: config.to_vec(),
+        if_not_exists: false,
+    };
+
     let manual = assignment.iter().flat_map(|assignment| assignment.0.iter().zip(0_i32..)).map(
         |(brokers, index)| {
             let brokers = brokers.iter().copied().map(to_wire_broker_id).collect();
@@ -353,10 +366,22 @@ pub(super) fn create(
 
     let request =
         CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response = send_request!(transport, DestinationBroker::Any, CreateTopics, request)?;
-    for topic in &response.topics {
-        check_error(name, topic.error_code, topic.error_message.as_ref())?;
-    }
+    let was_absent = transport.look_up_topic(name) == TopicLookup::Absent;
+    let response = retry_change(transport, |transport, may_have_changed| {
+        let response =
+            send_change!(transport, DestinationBroker::Any, CreateTopics, request.clone())?;
+        let Some(topic) = response.topics.first() else { return Ok(response) };
+
+        match check_change_error(name, topic.error_code, topic.error_message.as_ref()) {
+            Err(error) if was_absent && error.code == Some(ErrorCode::TopicAlreadyExists) => {
+                if may_have_changed && is_as_requested(&wanted, transport)? {
+                    return Ok(response);
+                }
+                Err(AdminError { may_have_changed: true, ..error })
+            }
+            result => result.map(|()| response),
+        }
+    })?;
 
     let has_leaders = |topic: &MetadataResponseTopic| {
         topic.partitions.iter().all(|partition| partition.leader_id.0 >= 0)
@@ -374,7 +399,29 @@ pub(super) fn create(
         }
     };
 
+    // A broker that is behind may have described an earlier topic of this name.
+    let created_id = response.topics.first().map(|created| created.topic_id);
+    let id = created_id.filter(|id| !id.is_nil()).unwrap_or(topic.topic_id);
+    let holders = topic.partitions.iter().flat_map(|one| from_wire_broker_ids(&one.replica_nodes));
+    transport.wait_for_new_topic(name, TopicId(id), &Vec::from_iter(holders));
+
     Ok(CreatedTopic { topic: to_listed(&topic), min_isr: created_min_isr(&response) })
+}
+
+/// Reads a topic back that the controller has. A producer may have created it with the defaults.
+fn is_as_requested(
+    create: &TopicCommand,
+    transport: &mut dyn Transport,
+) -> Result<bool, AdminError> {
+    if transport.may_use_zookeeper() {
+        return Ok(false);
+    }
+
+    match find_differences(create, transport) {
+        Ok(differences) => Ok(differences.is_empty()),
+        Err(error) if error.is_not_found() => Err(AdminError { is_retriable: true, ..error }),
+        Err(_) => Ok(false),
+    }
 }
 
 /// The `min.insync.replicas` of a new topic. The response lacks it before Kafka 2.4, and without
@@ -398,16 +445,15 @@ fn create_partitions(
         .with_assignments(None);
     let request =
         CreatePartitionsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response = send_request!(
+    let response = send_change!(
         transport,
         DestinationBroker::Any,
         CreatePartitions,
         request.with_validate_only(validate_only)
     )?;
-    response
-        .results
-        .iter()
-        .try_for_each(|topic| check_error(name, topic.error_code, topic.error_message.as_ref()))
+    response.results.iter().try_for_each(|topic| {
+        check_change_error(name, topic.error_code, topic.error_message.as_ref())
+    })
 }
 
 pub(super) fn alter<'a>(
@@ -420,34 +466,94 @@ pub(super) fn alter<'a>(
     if !config.is_empty() {
         if let Some(wanted) = partitions {
             // If the partitions are invalid, the settings do not change either.
-            with_retries(transport, |transport| create_partitions(name, wanted, true, transport))?;
+            with_retries(transport, |transport| create_partitions(name, wanted, true, transport))
+                .map_err(|error| AdminError { may_have_changed: false, ..error })?;
         }
         let entity = ConfigResourceArg::Topic(name.to_owned());
         settings = Some(super::configs::alter(&entity, config, &[], transport)?);
     }
 
     if let Some(wanted) = partitions {
-        with_retries(transport, |transport| create_partitions(name, wanted, false, transport))?;
+        add_partitions(name, wanted, transport)?;
     }
     Ok(AlteredTopic { name, partitions, settings })
 }
 
-pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), AdminError> {
-    let topic = DeleteTopicState::default().with_name(Some(to_topic_name(name)));
+/// Increases the partitions of a topic to `wanted`, with retries.
+fn add_partitions(
+    name: &str,
+    wanted: i32,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    let wanted_count = usize::try_from(wanted).unwrap_or(0);
+    let count = transport.look_up_topic(name).partition_count();
+    let had_fewer = count.is_some_and(|count| count < wanted_count);
+
+    retry_change(transport, |transport, may_have_changed| {
+        match create_partitions(name, wanted, false, transport) {
+            Err(error) if had_fewer && error.code == Some(ErrorCode::InvalidPartitions) => {
+                let is_done = transport.look_up_topic(name).partition_count() == Some(wanted_count);
+                if is_done && may_have_changed {
+                    return Ok(());
+                }
+                Err(AdminError { may_have_changed: is_done, ..error })
+            }
+            result => result,
+        }
+    })
+}
+
+/// Sends one DeleteTopics request.
+fn request_deletion(
+    name: &str,
+    topic: DeleteTopicState,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
     let request =
         DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response = send_request!(transport, DestinationBroker::Any, DeleteTopics, request)?;
-    for topic in &response.responses {
-        if ErrorCode::from_code(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
-            return Err(AdminError::from_code_and_reason(
-                ErrorCode::UnknownTopicOrPartition,
-                format!("there is no topic {name}"),
-            ));
-        }
-        check_error(name, topic.error_code, topic.error_message.as_ref())?;
-    }
+    let response = send_change!(transport, DestinationBroker::Any, DeleteTopics, request)?;
+    let Some(topic) = response.responses.first() else { return Ok(()) };
 
-    while fetch_topic_metadata(name, transport).is_ok() {
+    match ErrorCode::from_code(topic.error_code) {
+        // An earlier attempt has deleted it.
+        ErrorCode::UnknownTopicId => Ok(()),
+        code @ ErrorCode::UnknownTopicOrPartition => {
+            Err(AdminError::from_code_and_reason(code, format!("there is no topic {name}")))
+        }
+        _ => check_change_error(name, topic.error_code, topic.error_message.as_ref()),
+    }
+}
+
+/// Deletes a topic, with retries, and waits until the metadata lacks it.
+pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), AdminError> {
+    let before = transport.look_up_topic(name);
+    let id = match before {
+        TopicLookup::Present { id, .. } if !id.0.is_nil() => Some(id.0),
+        _ => None,
+    };
+
+    let mut is_by_id = false;
+    retry_change(transport, |transport, may_have_changed| {
+        // A producer may have created the name again since the first attempt.
+        is_by_id = may_have_changed && transport.reports_changes();
+        let topic = match id {
+            _ if !is_by_id => DeleteTopicState::default().with_name(Some(to_topic_name(name))),
+            Some(id) => DeleteTopicState::default().with_name(None).with_topic_id(id),
+            None => {
+                fetch_topic_metadata(name, transport)?;
+                return Err(AdminError::new(format!("the deletion of {name} is not confirmed")));
+            }
+        };
+
+        let mut result = request_deletion(name, topic, transport);
+        if let Err(error) = &mut result {
+            error.may_have_changed |= id.is_some() && error.is_not_found();
+        }
+        result
+    })?;
+
+    let is_deleted_one = |topic: MetadataResponseTopic| !is_by_id || Some(topic.topic_id) == id;
+    while fetch_topic_metadata(name, transport).is_ok_and(is_deleted_one) {
         if !transport.wait_before_retry(RETRY_BACKOFF) {
             return Err(AdminError::new(format!(
                 "{name} is deleted, but not every broker knows it yet"
@@ -483,8 +589,11 @@ fn fetch_eligible_leaders(
         .map(|one| (one.partition_index, (one.leader_epoch, &one.isr_nodes)))
         .collect();
     for _ in &topic.partitions {
-        let sent = transport
-            .send(DestinationBroker::Any, Request::DescribeTopicPartitions(request.clone()));
+        let sent = send_read(
+            transport,
+            DestinationBroker::Any,
+            Request::DescribeTopicPartitions(request.clone()),
+        );
         let Ok(Response::DescribeTopicPartitions(response)) = sent else { break };
 
         // A broker that is cut off describes an earlier state.

@@ -6,9 +6,10 @@
 //!
 //! Not here: transactional producers.
 
+use super::all_brokers::{ask_all_brokers, list_reply};
 use super::{
-    AdminError, RETRY_BACKOFF, Transport, check_error, fetch_metadata, from_wire_broker_id,
-    send_request, str_bytes, with_retries,
+    AdminError, RETRY_BACKOFF, Transport, check_change_error, check_error, fetch_metadata,
+    from_wire_broker_id, send_change, send_request, str_bytes, with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
@@ -25,6 +26,7 @@ use kafkarium_base::format::{format_duration, format_table};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{PartitionArg, Reply, TransactionCommand};
+use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
@@ -38,12 +40,16 @@ const LINE_CHARS: usize = 80;
 /// Runs a command about transactions.
 pub(crate) fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
-        TransactionCommand::List => with_retries(transport, list).map(Reply::from),
+        TransactionCommand::List => {
+            list(transport).map(|(list, failure)| list_reply(list, failure))
+        }
         TransactionCommand::Describe { name } => {
             with_retries(transport, |transport| describe(name, transport)).map(Reply::from)
         }
         TransactionCommand::Abort { name: Some(name), .. } => {
-            with_retries(transport, |transport| abort(name, transport)).map(Reply::from)
+            let mut targeted = None;
+            with_retries(transport, |transport| abort(name, &mut targeted, transport))
+                .map(Reply::from)
         }
         TransactionCommand::Abort { partition, start_offset, .. } => {
             match (partition, start_offset) {
@@ -65,19 +71,21 @@ pub(crate) struct TransactionList(
     pub(crate) Vec<(m::list_transactions_response::TransactionState, i32)>,
 );
 
-pub(crate) fn list(transport: &mut dyn Transport) -> Result<TransactionList, AdminError> {
+/// Lists the transactional ids. The error beside the list names the brokers whose ids are missing.
+pub(crate) fn list(
+    transport: &mut dyn Transport,
+) -> Result<(TransactionList, Option<AdminError>), AdminError> {
+    let request = Request::ListTransactions(ListTransactionsRequest::default());
+    let answers = ask_all_brokers(&request, "transactional ids", transport)?;
+
     let mut found = Vec::new();
-    for broker in fetch_metadata(None, transport)?.brokers {
-        let to = DestinationBroker::Broker(from_wire_broker_id(broker.node_id));
-        let response =
-            send_request!(transport, to, ListTransactions, ListTransactionsRequest::default())?;
-        check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
-        found
-            .extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
+    for (broker, response) in answers.responses {
+        let Response::ListTransactions(response) = response else { continue };
+        found.extend(response.transaction_states.into_iter().map(|state| (state, broker.0)));
     }
     found.sort_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
 
-    Ok(TransactionList(found))
+    Ok((TransactionList(found), answers.failure))
 }
 
 impl From<TransactionList> for Reply {
@@ -226,22 +234,44 @@ fn format_wrapped_list(heading: &str, items: &[String]) -> String {
     lines.join("\n")
 }
 
-/// Aborts an open transaction as a restarted producer does.
-fn abort(name: &str, transport: &mut dyn Transport) -> Result<AbortedTransaction, AdminError> {
+/// Aborts an open transaction as a restarted producer does. `targeted` keeps the transaction that
+/// the first attempt has found, so that no later one is aborted.
+fn abort(
+    name: &str,
+    targeted: &mut Option<TransactionState>,
+    transport: &mut dyn Transport,
+) -> Result<AbortedTransaction, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let state = describe_transaction(name, coordinator, transport)?;
+    let identity = |state: &TransactionState| {
+        (state.producer_id, state.producer_epoch, state.transaction_start_time_ms)
+    };
+    if let Some(first) = targeted.as_ref()
+        && identity(first) != identity(&state)
+    {
+        let is_aborted =
+            matches!(state.transaction_state.as_str(), "PrepareAbort" | "CompleteAbort");
+        if is_aborted && state.transaction_start_time_ms == first.transaction_start_time_ms {
+            let partitions = partition_names(first);
+            return Ok(AbortedTransaction::Fenced { name: name.to_owned(), partitions });
+        }
+        let error = AdminError::new(format!("the transaction of {name} has ended meanwhile"));
+        return Err(AdminError { may_have_changed: true, ..error });
+    }
+
     if state.transaction_state.as_str() != "Ongoing" {
         let is = state.transaction_state.as_str();
         return Err(AdminError::new(format!("{name} has no open transaction: it is {is}")));
     }
 
+    *targeted = Some(state.clone());
     let request = InitProducerIdRequest::default()
         .with_transactional_id(Some(to_transactional_id(name)))
         .with_transaction_timeout_ms(state.transaction_timeout_ms)
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
     loop {
-        let response = send_request!(
+        let response = send_change!(
             transport,
             DestinationBroker::Broker(coordinator),
             InitProducerId,
@@ -251,7 +281,7 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<AbortedTransaction
             // The abort is in progress.
             ErrorCode::ConcurrentTransactions if transport.wait_before_retry(RETRY_BACKOFF) => {}
             _ => {
-                check_error(name, response.error_code, None)?;
+                check_change_error(name, response.error_code, None)?;
                 let partitions = partition_names(&state);
                 return Ok(AbortedTransaction::Fenced { name: name.to_owned(), partitions });
             }
@@ -303,14 +333,14 @@ fn abort_hanging(
         .with_transaction_result(false)
         .with_topics(vec![topic]);
     let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
-    let response = send_request!(transport, to, WriteTxnMarkers, request)?;
+    let response = send_change!(transport, to, WriteTxnMarkers, request)?;
     let results = response
         .markers
         .iter()
         .flat_map(|marker| &marker.topics)
         .flat_map(|topic| &topic.partitions);
     for result in results {
-        check_error(&name, result.error_code, None)?;
+        check_change_error(&name, result.error_code, None)?;
     }
 
     Ok(AbortedTransaction::Hanging { partition: name, start, producer_id: producer.producer_id.0 })

@@ -22,10 +22,15 @@ impl AddressRotation {
         self.should_rotate = true;
     }
 
+    /// Moves on to the next address.
+    pub fn advance(&mut self) {
+        self.index = self.index.wrapping_add(1);
+    }
+
     /// The index of the address for a request to any broker; 0 if there are no addresses.
     pub fn next_index(&mut self, address_count: usize) -> usize {
         if std::mem::take(&mut self.should_rotate) {
-            self.index = self.index.wrapping_add(1);
+            self.advance();
         }
         self.index % address_count.max(1)
     }

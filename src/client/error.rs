@@ -9,6 +9,10 @@ use std::fmt::Display;
 pub struct ClientRequestError {
     pub kind: ClientRequestErrorKind,
     pub message: String,
+    /// Whether a broker may have received the request, and so may have carried it out.
+    pub may_have_arrived: bool,
+    /// Whether an admin command may try again.
+    pub is_retriable: bool,
 }
 
 /// The cause of a [`ClientRequestError`].
@@ -32,9 +36,30 @@ pub enum ClientRequestErrorKind {
     OtherCluster,
 }
 
+impl ClientRequestErrorKind {
+    /// Whether a later request may succeed.
+    pub fn is_temporary(self) -> bool {
+        matches!(self, Self::ConnectionRefused | Self::Connection | Self::NoToken)
+    }
+}
+
 impl ClientRequestError {
     pub fn new(kind: ClientRequestErrorKind, message: impl Into<String>) -> ClientRequestError {
-        ClientRequestError { kind, message: message.into() }
+        ClientRequestError {
+            kind,
+            message: message.into(),
+            may_have_arrived: kind == ClientRequestErrorKind::Connection,
+            is_retriable: kind.is_temporary(),
+        }
+    }
+
+    /// The error for a request that has no broker to go to, so that a retry is useless.
+    pub fn no_such_broker(message: impl Into<String>) -> ClientRequestError {
+        ClientRequestError {
+            may_have_arrived: false,
+            is_retriable: false,
+            ..ClientRequestError::connection_failed(message)
+        }
     }
 
     /// An error of the kind [`ClientRequestErrorKind::Connection`].

@@ -5,6 +5,7 @@ use super::account::SaslAccount;
 use super::address::{self, BrokerAddress};
 use super::cluster_identity::ClusterIdentity;
 use super::tls::{CertVerification, TlsClientConfig};
+use crate::connection_pool::ConnectionPool;
 use crate::zookeeper::ZooKeeperConnections;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -36,6 +37,8 @@ pub struct ConnectionConfig {
     pub identity: ClusterIdentity,
     /// The connections for requests that wait for ZooKeeper.
     pub zookeeper: ZooKeeperConnections,
+    /// Where admin requests leave their connections for the next client; `None`: they are closed.
+    pub pool: Option<ConnectionPool>,
     /// Receives the reason when a client has waited for
     /// [`STALL_TIMEOUT`](crate::stall::STALL_TIMEOUT).
     pub on_stall: Option<fn(&str)>,
@@ -176,6 +179,7 @@ impl ConnectionConfig {
             is_read_only: false,
             registry: None,
             zookeeper: ZooKeeperConnections::default(),
+            pool: None,
             on_stall: None,
             identity: ClusterIdentity::default(),
         }
@@ -187,6 +191,7 @@ impl ConnectionConfig {
         ConnectionConfig {
             identity: ClusterIdentity::default(),
             zookeeper: ZooKeeperConnections::default(),
+            pool: None,
             is_read_only: true,
             ..self.clone()
         }

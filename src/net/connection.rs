@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Waker};
 use std::time::Duration;
 use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -72,6 +73,7 @@ pub(super) enum ConnectionTarget {
 pub(super) enum ClientTransportEvent {
     Opened {
         destination: ConnectionTarget,
+        address: BrokerAddress,
         versions: ApiVersionRanges,
     },
     Completed {
@@ -86,7 +88,6 @@ pub(super) enum ClientTransportEvent {
     },
     /// `was_open`: requests may have been sent on it.
     Closed {
-        destination: ConnectionTarget,
         connection_id: u64,
         error: ClientRequestError,
         was_open: bool,
@@ -581,15 +582,31 @@ pub(super) struct NegotiatedBrokerConnection {
     pub(super) versions: ApiVersionRanges,
     /// The broker, if requests that wait for ZooKeeper must not be sent on this connection.
     pub(super) diverts_to: Option<ZooKeeperBroker>,
-    session: Option<SaslSessionLifetime>,
+    /// From here on the session is renewed before the next request.
+    reauth_at: Option<Instant>,
+    id_check: watch::Sender<ClusterIdCheck>,
 }
 
-/// Opens a connection to a broker: TCP, TLS, ApiVersions and the login.
+impl NegotiatedBrokerConnection {
+    /// Whether another client can use it: its cluster id is checked, and the broker has neither
+    /// closed it nor sent anything.
+    pub(super) fn is_reusable(&mut self) -> bool {
+        let read = std::pin::pin!(self.broker_stream.reader.read_u8());
+        let is_silent = read.poll(&mut Context::from_waker(Waker::noop())).is_pending();
+        is_silent && *self.id_check.borrow() == ClusterIdCheck::Passed
+    }
+}
+
+/// Takes a connection to a broker from the pool, or opens one: TCP, TLS, ApiVersions and the login.
 pub(super) async fn open(
     address: &BrokerAddress,
     config: &ConnectionConfig,
     tracker: ConnectionActivityTracker,
 ) -> Result<NegotiatedBrokerConnection, ConnectError> {
+    if let Some(idle) = config.pool.as_ref().and_then(|pool| pool.take(address)) {
+        return Ok(idle);
+    }
+
     let addresses = resolve_broker_address(address).await?;
     prefetch_token(config, &tracker).await?;
     let stream = connect_tcp(&addresses).await?;
@@ -597,6 +614,10 @@ pub(super) async fn open(
     let peer = stream.peer_addr().map_err(socket_error)?;
     let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_TIME);
     SockRef::from(&stream).set_tcp_keepalive(&keepalive).map_err(socket_error)?;
+    let stream = match &config.pool {
+        Some(pool) => pool.adopt(stream).map_err(socket_error)?,
+        None => stream,
+    };
 
     let mut broker_stream = ClientSocketStream::from_tcp_stream(stream, address, config, tracker)
         .await
@@ -610,7 +631,13 @@ pub(super) async fn open(
 
     let diverts_to =
         may_use_zookeeper(&versions).then(|| ZooKeeperBroker { address: address.clone(), peer });
-    Ok(NegotiatedBrokerConnection { broker_stream, versions, diverts_to, session })
+    Ok(NegotiatedBrokerConnection {
+        broker_stream,
+        versions,
+        diverts_to,
+        reauth_at: reauth_deadline(session),
+        id_check: watch::Sender::new(ClusterIdCheck::NotRequested),
+    })
 }
 
 /// Connects to the first of these addresses that accepts us. While one is silent, the next is tried
@@ -664,7 +691,7 @@ pub(super) async fn open_first_reachable(
 
 /// Exchanges requests and responses until one side closes the connection.
 pub(super) async fn run_connection(
-    connection: NegotiatedBrokerConnection,
+    connection: &mut NegotiatedBrokerConnection,
     address: &BrokerAddress,
     config: &ConnectionConfig,
     requests: mpsc::UnboundedReceiver<UnsentClientRequest>,
@@ -678,20 +705,21 @@ pub(super) async fn run_connection(
         broker_stream: ClientSocketStream { reader, writer, .. },
         versions,
         diverts_to,
-        session,
+        reauth_at,
+        id_check,
     } = connection;
-    let id_check = watch::Sender::new(ClusterIdCheck::NotRequested);
+    let id_check = &*id_check;
     let request_writer = ConnectionWriteHalf {
         writer,
         config,
         versions,
-        diverts_to,
+        diverts_to: diverts_to.clone(),
         in_flight: &in_flight,
-        id_check: &id_check,
+        id_check,
         events,
         tracker: &tracker,
         correlation_id: 0,
-        reauth_at: reauth_deadline(session),
+        reauth_at,
     };
 
     let mut has_response = false;
@@ -743,9 +771,9 @@ fn reauth_deadline(session: Option<SaslSessionLifetime>) -> Option<Instant> {
 
 /// The sending half of a connection.
 struct ConnectionWriteHalf<'a> {
-    writer: Box<dyn AsyncWrite + Send + Unpin>,
+    writer: &'a mut Box<dyn AsyncWrite + Send + Unpin>,
     config: &'a ConnectionConfig,
-    versions: ApiVersionRanges,
+    versions: &'a ApiVersionRanges,
     diverts_to: Option<ZooKeeperBroker>,
     in_flight: &'a InFlightRequests,
     id_check: &'a watch::Sender<ClusterIdCheck>,
@@ -753,8 +781,7 @@ struct ConnectionWriteHalf<'a> {
     tracker: &'a ConnectionActivityTracker,
     /// The last correlation id.
     correlation_id: i32,
-    /// From here on the session is renewed before the next request.
-    reauth_at: Option<Instant>,
+    reauth_at: &'a mut Option<Instant>,
 }
 
 impl ConnectionWriteHalf<'_> {
@@ -924,7 +951,7 @@ impl ConnectionWriteHalf<'_> {
 
     /// Logs in again. Responses to earlier requests may still arrive meanwhile.
     async fn reauthenticate(&mut self) -> Result<(), ConnectError> {
-        let Some(mut login) = begin_login(self.config, &self.versions, self.tracker).await? else {
+        let Some(mut login) = begin_login(self.config, self.versions, self.tracker).await? else {
             return Ok(());
         };
         loop {
@@ -949,7 +976,7 @@ impl ConnectionWriteHalf<'_> {
             match login.on_response(frame) {
                 Ok(None) => {}
                 Ok(session) => {
-                    self.reauth_at = reauth_deadline(session);
+                    *self.reauth_at = reauth_deadline(session);
                     return Ok(());
                 }
                 // A broker refuses a token of another principal only on this connection (KIP-368),
@@ -972,7 +999,7 @@ impl ConnectionWriteHalf<'_> {
 /// Passes each response to its request or to the login, by its correlation id. It ends when the
 /// connection fails, `check_response` finds another cluster, or the driver is gone.
 async fn read_responses(
-    mut reader: Box<dyn AsyncRead + Send + Unpin>,
+    reader: &mut Box<dyn AsyncRead + Send + Unpin>,
     in_flight: &InFlightRequests,
     events: &mpsc::UnboundedSender<ClientTransportEvent>,
     tracker: &ConnectionActivityTracker,
@@ -985,7 +1012,7 @@ async fn read_responses(
     };
 
     loop {
-        let frame = read_frame(&mut reader, tracker)
+        let frame = read_frame(reader, tracker)
             .await
             .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
         let id = codec::response_correlation_id(&frame)

@@ -8,9 +8,10 @@
 use crate::address::BrokerAddress;
 use crate::config::{self, ConnectionConfig};
 use crate::connection::{
-    self, ClientTransportEvent, ConnectionActivityTracker, ConnectionCloseReason,
+    self, ApiVersionRanges, ClientTransportEvent, ConnectionActivityTracker, ConnectionCloseReason,
     ConnectionReceiveActivity, ConnectionSetupStep, ConnectionTarget, UnsentClientRequest,
 };
+use crate::connection_pool::ConnectionLease;
 use crate::stall::{self, STALL_TIMEOUT, StallDetector};
 use crate::zookeeper::{self, ZooKeeperBroker};
 use crate::zookeeper_sender;
@@ -24,6 +25,7 @@ use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -42,6 +44,10 @@ struct ClientConnectionTaskHandle {
     in_flight: VecDeque<u64>,
     task: tokio::task::JoinHandle<()>,
     activity: Arc<ConnectionReceiveActivity>,
+    /// The address and the API versions of its broker, once requests can be written.
+    opened: Option<(BrokerAddress, ApiVersionRanges)>,
+    /// Whether the connection goes to the pool when its task is dropped.
+    is_released: Arc<AtomicBool>,
 }
 
 /// The timeout of a request.
@@ -73,12 +79,15 @@ pub struct TcpClientDriver<M> {
     pub(crate) may_use_zookeeper: bool,
     started_at: Instant,
     pub(crate) rotation: AddressRotation,
+    /// The broker that has taken over the connection to the bootstrap server.
+    pub(crate) bootstrap_broker: Option<BrokerId>,
     last_connection_id: u64,
     event_receiver: mpsc::UnboundedReceiver<ClientTransportEvent>,
     event_sender: mpsc::UnboundedSender<ClientTransportEvent>,
     last_failure: Option<ClientRequestError>,
-    /// The connection that failed last was never open.
-    was_unreachable: bool,
+    /// Whether the timeout of a request begins only when its connection is open. Each step of the
+    /// setup has a timeout of its own.
+    pub(crate) waits_for_setup: bool,
     /// No request is sent before this moment, and why.
     auth_backoff: Option<(Instant, ClientRequestError)>,
     /// Bytes that came on connections that have ended.
@@ -115,11 +124,12 @@ impl<M: Client> TcpClientDriver<M> {
             may_use_zookeeper: false,
             started_at: Instant::now(),
             rotation: AddressRotation::default(),
+            bootstrap_broker: None,
             last_connection_id: 0,
             event_receiver,
             event_sender,
             last_failure: None,
-            was_unreachable: false,
+            waits_for_setup: false,
             auth_backoff: None,
             received_bytes: 0,
             stall: StallDetector::default(),
@@ -165,10 +175,20 @@ impl<M: Client> TcpClientDriver<M> {
         self.auth_backoff.is_some()
     }
 
-    /// Whether the connection that failed last was never open, so that no broker received its
-    /// requests.
-    pub(crate) fn was_unreachable(&self) -> bool {
-        self.was_unreachable
+    /// Closes the connection to a broker, which fails its requests.
+    pub(crate) async fn disconnect(&mut self, broker: BrokerId, error: ClientRequestError) {
+        self.handle_ready_events().await;
+        self.close_connection(&ConnectionTarget::Broker(broker), error);
+    }
+
+    /// Handles what has happened on the connections since the last step, without waiting.
+    pub(crate) async fn handle_ready_events(&mut self) {
+        // The first turn of the runtime polls the sockets, and the second runs their tasks.
+        tokio::task::yield_now().await;
+        tokio::task::yield_now().await;
+        while let Ok(event) = self.event_receiver.try_recv() {
+            self.handle_event(event);
+        }
     }
 
     /// Why the last connection failed, for error messages.
@@ -299,7 +319,10 @@ impl<M: Client> TcpClientDriver<M> {
 
     fn resolve_target(&mut self, to: DestinationBroker) -> ConnectionTarget {
         match to {
-            DestinationBroker::Broker(broker) => ConnectionTarget::Broker(broker),
+            DestinationBroker::Broker(broker) => {
+                self.reuse_bootstrap_connection(broker);
+                ConnectionTarget::Broker(broker)
+            }
             DestinationBroker::Coordinator(broker) => ConnectionTarget::Coordinator(broker),
             DestinationBroker::Any => {
                 let bootstrap_count = self.config.addresses.len();
@@ -314,9 +337,42 @@ impl<M: Client> TcpClientDriver<M> {
         }
     }
 
+    /// Makes an idle connection to a bootstrap server that of a broker with the same address. Only
+    /// clients with a pool do so, because the others run long enough to need both.
+    fn reuse_bootstrap_connection(&mut self, broker: BrokerId) {
+        let target = ConnectionTarget::Broker(broker);
+        if self.config.pool.is_none() || self.connections.contains_key(&target) {
+            return;
+        }
+
+        let Some(entry) = self.connections.last_entry() else { return };
+        let Some((address, versions)) = &entry.get().opened else { return };
+        if matches!(entry.key(), ConnectionTarget::Bootstrap(_))
+            && entry.get().in_flight.is_empty()
+            && self.addresses.get(&broker) == Some(address)
+        {
+            self.client.on_api_versions(broker, versions);
+            let connection = entry.remove();
+            self.connections.insert(target, connection);
+            self.bootstrap_broker = Some(broker);
+        }
+    }
+
+    /// Ends the tasks of the idle connections, and leaves these in the pool once the runtime has
+    /// dropped the tasks.
+    pub(crate) fn release_connections(&mut self) {
+        self.connections.retain(|_, connection| {
+            let is_idle = connection.in_flight.is_empty();
+            if is_idle {
+                connection.is_released.store(true, Ordering::Release);
+                connection.task.abort();
+            }
+            !is_idle
+        });
+    }
+
     /// Sends a call. False if it has failed at once.
     fn dispatch_request(&mut self, call: OutgoingClientRequest) -> bool {
-        self.was_unreachable = false;
         if let Some((_, error)) =
             self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until)
         {
@@ -388,6 +444,8 @@ impl<M: Client> TcpClientDriver<M> {
         let tracker =
             ConnectionActivityTracker { activity: Arc::default(), started_at: self.started_at };
         let activity = Arc::clone(&tracker.activity);
+        let is_released = Arc::<AtomicBool>::default();
+        let is_lease_released = Arc::clone(&is_released);
 
         let task = tokio::spawn(async move {
             let (address, opened) =
@@ -395,11 +453,18 @@ impl<M: Client> TcpClientDriver<M> {
             let ended = match opened {
                 Ok(opened) => {
                     let _ = event_sender.send(ClientTransportEvent::Opened {
-                        destination: at.clone(),
+                        destination: at,
+                        address: address.clone(),
                         versions: opened.versions.clone(),
                     });
+                    let mut lease = ConnectionLease {
+                        pool: config.pool.clone(),
+                        address: address.clone(),
+                        connection: None,
+                        is_released: is_lease_released,
+                    };
                     connection::run_connection(
-                        opened,
+                        lease.connection.insert(opened),
                         &address,
                         &config,
                         receiver,
@@ -430,12 +495,8 @@ impl<M: Client> TcpClientDriver<M> {
                     ClientRequestError::new(kind, format!("{address}: {error}"))
                 }
             };
-            let _ = event_sender.send(ClientTransportEvent::Closed {
-                destination: at,
-                connection_id,
-                error,
-                was_open,
-            });
+            let _ =
+                event_sender.send(ClientTransportEvent::Closed { connection_id, error, was_open });
         });
 
         self.connections.insert(
@@ -446,6 +507,8 @@ impl<M: Client> TcpClientDriver<M> {
                 in_flight: VecDeque::new(),
                 task,
                 activity,
+                opened: None,
+                is_released,
             },
         );
     }
@@ -478,8 +541,11 @@ impl<M: Client> TcpClientDriver<M> {
     /// Applies what the task of a connection reports, and passes results on to the client.
     fn handle_event(&mut self, event: ClientTransportEvent) {
         match event {
-            ClientTransportEvent::Opened { destination, versions } => {
+            ClientTransportEvent::Opened { destination, address, versions } => {
                 self.may_use_zookeeper |= zookeeper::may_use_zookeeper(&versions);
+                if let Some(connection) = self.connections.get_mut(&destination) {
+                    connection.opened = Some((address, versions.clone()));
+                }
                 if let ConnectionTarget::Broker(broker) = destination {
                     self.client.on_api_versions(broker, &versions);
                 }
@@ -488,17 +554,17 @@ impl<M: Client> TcpClientDriver<M> {
                 self.divert_request(call, *request, broker)
             }
             ClientTransportEvent::Completed { call, result } => self.complete_request(call, result),
-            ClientTransportEvent::Closed { destination, connection_id, error, was_open } => {
+            ClientTransportEvent::Closed { connection_id, error, was_open } => {
                 if error.kind == ClientRequestErrorKind::Authentication {
                     self.auth_backoff =
                         Some((Instant::now() + AUTH_FAILURE_BACKOFF, error.clone()));
                 }
 
                 // A newer connection to the same destination stays open.
-                if let Some(connection) = self.connections.get(&destination)
-                    && connection.connection_id == connection_id
-                {
-                    self.was_unreachable = !was_open;
+                let closed =
+                    self.connections.iter().find(|(_, one)| one.connection_id == connection_id);
+                if let Some(destination) = closed.map(|(destination, _)| destination.clone()) {
+                    let error = ClientRequestError { may_have_arrived: was_open, ..error };
                     self.close_connection(&destination, error);
                 }
             }
@@ -533,6 +599,8 @@ impl<M: Client> TcpClientDriver<M> {
     fn close_connection(&mut self, destination: &ConnectionTarget, error: ClientRequestError) {
         let Some(connection) = self.connections.remove(destination) else { return };
         connection.task.abort();
+        let may_have_arrived = error.may_have_arrived && connection.opened.is_some();
+        let error = ClientRequestError { may_have_arrived, ..error };
         self.received_bytes += connection.activity.received_bytes();
         self.rotation.on_connection_closed();
         if let ConnectionTarget::Broker(broker) = destination {
@@ -562,6 +630,7 @@ impl<M: Client> TcpClientDriver<M> {
             let last_activity_ms = match self.connections.get(&deadline.destination) {
                 // The source of tokens has a timeout of its own.
                 Some(connection) if connection.activity.awaits_token() => now_ms,
+                Some(connection) if self.waits_for_setup && connection.opened.is_none() => now_ms,
                 Some(connection) => connection.activity.last_activity_ms(),
                 None => 0,
             };

@@ -5,7 +5,8 @@
 //! [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`. [`client_config`]
 //! reads the settings of a connection from the files of Kafka's clients. `cluster_identity.rs`
 //! refuses brokers of another cluster, `stall.rs` reports what a client waits for, and
-//! `zookeeper_sender.rs` limits the requests that can block a broker.
+//! `zookeeper_sender.rs` limits the requests that can block a broker. [`connection_pool`] lets the
+//! steps of a command share connections.
 //!
 //! Not here: which requests a client sends.
 #![forbid(unsafe_code)]
@@ -20,10 +21,12 @@ mod compat;
 pub mod config;
 mod connection;
 pub mod connection_check;
+pub mod connection_pool;
 mod current_broker;
 mod denial;
 mod driver;
 pub mod http;
+mod request_batch;
 pub mod scram_users;
 pub mod stall;
 pub mod tcp_transport;

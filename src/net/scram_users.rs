@@ -13,6 +13,7 @@ use kafka_protocol::messages::{
     AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_admin::retry::{send_idempotent_change, send_read};
 use kafkarium_admin::{Transport, str_bytes};
 use kafkarium_base::format::format_table;
 use kafkarium_client::DestinationBroker;
@@ -66,7 +67,7 @@ pub fn describe_credentials(
         DescribeUserScramCredentialsRequest::default().with_users(all),
     );
     let response =
-        transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+        send_read(transport, DestinationBroker::Any, request).map_err(|error| error.reason)?;
     let Response::DescribeUserScramCredentials(response) = response else {
         return Err(
             "the response to DescribeUserScramCredentials has an unexpected type".to_owned()
@@ -152,13 +153,15 @@ fn alter_credentials(
     transport: &mut dyn Transport,
 ) -> Result<(), String> {
     let request = Request::AlterUserScramCredentials(request);
-    let response =
-        transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+    let (response, may_have_changed) = send_idempotent_change(transport, &request)
+        .map_err(|error| error.into_message(transport))?;
     let Response::AlterUserScramCredentials(response) = response else {
         return Err("the response to AlterUserScramCredentials has an unexpected type".to_owned());
     };
 
-    let mut results = response.results.iter();
+    // An attempt without a response has removed the password.
+    let is_removed = |code| may_have_changed && code == ErrorCode::ResourceNotFound.code();
+    let mut results = response.results.iter().filter(|result| !is_removed(result.error_code));
     results.try_for_each(|result| {
         check_error(result.error_code, result.error_message.as_ref(), transport)
     })

@@ -1,185 +1,89 @@
 //! [`Transport`] over TCP, for any Kafka-compatible cluster.
 //!
-//! Invariants: a request that changes something is sent once. A request that only reads is repeated
-//! until a broker answers or the timeout has passed. A broker is addressed by its id only if its
-//! address is known.
+//! Invariants: a request that may wait for ZooKeeper is never repeated once it was sent. After a
+//! failure, requests for any broker go to one that has just answered. A broker is addressed by its
+//! id only if its address is known.
 //!
-//! Not here: connections (`driver`).
+//! Not here: connections (`driver`), and the retries of a command (`kafkarium_admin::retry`).
 
-use crate::config::ConnectionConfig;
+use crate::config::{ConnectionConfig, is_mutating_request};
+use crate::request_batch::{RequestBatch, RequestResult};
+use crate::zookeeper::needs_zookeeper;
 use crate::{TcpClientDriver, scram_users, wall_ms};
-use kafkarium_admin::{AdminError, Transport, permissions};
+use kafkarium_admin::retry::send_read;
+use kafkarium_admin::{AdminError, BrokerResults, TopicLookup, Transport, permissions};
+use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
-use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult,
-    ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
-};
+use kafkarium_client::{ClientRequestError, DestinationBroker};
 use kafkarium_command::{Reply, ScramUserCommand};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
-use std::collections::{BTreeMap, BTreeSet};
+use kafkarium_protocol::ids::{BrokerId, TopicId};
+use std::collections::BTreeSet;
 use std::io;
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
-/// The timeout of a response, in milliseconds.
-const REQUEST_TIMEOUT_MS: u64 = 15_000;
-/// Pause before a request is repeated, in milliseconds.
-const RETRY_BACKOFF_MS: u64 = 100;
-/// Pause before a change is sent to another controller.
-const CONTROLLER_BACKOFF: Duration = Duration::from_millis(250);
+/// The timeout of a response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// The part of it after which a read is given up for the first time, so that a retry fits in.
+const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(4);
+/// The pause before the first request is repeated.
+const BOOTSTRAP_BACKOFF: Duration = Duration::from_millis(100);
+/// The pause after the timeout of a command, and the shortest one for a quota.
+const LONG_BACKOFF: Duration = Duration::from_millis(250);
+/// After this long without a response, other brokers are asked whether its broker is fenced.
+const FENCING_CHECK_DELAY: Duration = Duration::from_millis(1_500);
+const FENCING_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How long brokers get to learn of a new topic, and how often they are asked.
+const NEW_TOPIC_TIMEOUT: Duration = Duration::from_secs(2);
+const NEW_TOPIC_INTERVAL: Duration = Duration::from_millis(10);
+/// The most brokers that are asked for metadata, beside those with a replica of a new topic.
+const ASKED_BROKERS_MAX: usize = 9;
 /// How long one command may repeat requests.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long one command may wait for a quota: `default.api.timeout.ms` of Kafka's admin client.
 const QUOTA_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the first request is repeated.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The timeout of a response that the command can do without, in milliseconds, and how long it is
-/// repeated.
-const BEST_EFFORT_TIMEOUT_MS: u64 = 4_000;
-const BEST_EFFORT_RETRY_TIME: Duration = Duration::from_millis(1_000);
-/// The timeout of a request that goes to several brokers, in milliseconds.
-const BROADCAST_TIMEOUT_MS: u64 = 2_000;
-/// The least time for a single request.
+/// The timeout of a response that the command can do without.
+const BEST_EFFORT_TIMEOUT: Duration = Duration::from_secs(4);
+/// The timeout of a request for the metadata of several brokers.
+const BROADCAST_TIMEOUT: Duration = Duration::from_secs(2);
+/// The least time for the retries of a step, also late in a long command.
 const RETRY_TIME_MIN: Duration = Duration::from_secs(3);
 /// Why a transport without the permission to change the cluster does not change a user.
 const READ_ONLY_SCRAM_ERROR: &str = "read-only: AlterUserScramCredentials is not sent";
 
-/// A request for several brokers, which is sent once to each.
-#[derive(Default)]
-struct Broadcast {
-    unsent: Vec<(BrokerId, Request)>,
-    in_flight: BTreeMap<u64, BrokerId>,
-    responses: Vec<(BrokerId, Response)>,
+/// The request for the brokers, without topics.
+fn brokers_request() -> Request {
+    ClientMetadataCache::build_request(Some(&[]), false)
 }
 
-/// One request at a time, as a state machine for the driver.
-#[derive(Default)]
-struct SequentialRequestClient {
-    pending: Option<(DestinationBroker, Request)>,
-    request_id: u64,
-    is_in_flight: bool,
-    retry_until_ms: u64,
-    /// The timeout of the response.
-    timeout_ms: u64,
-    not_before_ms: u64,
-    outcome: Option<Result<Response, ClientRequestError>>,
-    addresses: Vec<(BrokerId, String, u16)>,
-    known_brokers: BTreeSet<BrokerId>,
-    controller: Option<BrokerId>,
-    broadcast: Broadcast,
+fn topic_request(name: &str) -> Request {
+    ClientMetadataCache::build_request(Some(&[name.to_owned()]), false)
 }
 
-impl SequentialRequestClient {
-    /// Notes the addresses in a Metadata response.
-    fn learn_brokers(&mut self, response: &Response) {
-        let found = ClientMetadataCache::default().update(response);
-        self.known_brokers.extend(found.iter().map(|(broker, ..)| *broker));
-        self.addresses.extend(found);
+/// The topic in the response to [`topic_request`].
+fn read_topic(response: &Response) -> TopicLookup {
+    let Response::Metadata(metadata) = response else { return TopicLookup::Unknown };
+    let Some(topic) = metadata.topics.first() else { return TopicLookup::Unknown };
+    match ErrorCode::from_code(topic.error_code) {
+        ErrorCode::None => TopicLookup::Present {
+            id: TopicId(topic.topic_id),
+            partition_count: topic.partitions.len(),
+        },
+        ErrorCode::UnknownTopicOrPartition => TopicLookup::Absent,
+        _ => TopicLookup::Unknown,
     }
 }
 
-impl Client for SequentialRequestClient {
-    /// Sends the requests of a broadcast, and the pending request unless it is in flight or waits
-    /// for a retry.
-    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
-        let mut output = ClientStateMachineOutput {
-            addresses: std::mem::take(&mut self.addresses),
-            ..ClientStateMachineOutput::default()
-        };
-        for (broker, request) in self.broadcast.unsent.drain(..) {
-            self.request_id += 1;
-            self.broadcast.in_flight.insert(self.request_id, broker);
-            output.requests.push(OutgoingClientRequest {
-                id: self.request_id,
-                to: DestinationBroker::Broker(broker),
-                request,
-                timeout_ms: BROADCAST_TIMEOUT_MS,
-                expects_response: true,
-            });
-        }
-
-        if self.is_in_flight {
-            return output;
-        }
-        let Some((to, request)) = &self.pending else { return output };
-        if now_ms < self.not_before_ms {
-            output.wake_at_ms = Some(self.not_before_ms);
-            return output;
-        }
-
-        self.request_id += 1;
-        self.is_in_flight = true;
-        let request = request.clone();
-        output.requests.push(OutgoingClientRequest {
-            id: self.request_id,
-            to: *to,
-            request,
-            timeout_ms: self.timeout_ms,
-            expects_response: true,
-        });
-        output
-    }
-
-    /// Collects a response to a broadcast, or ends the pending request. A failed request stays
-    /// pending for a retry while there is time, unless it has reached another cluster.
-    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
-        if let Some(broker) = self.broadcast.in_flight.remove(&call) {
-            if let ClientRequestResult::Response(response) = result {
-                // The brokers may know one that the first has not listed.
-                self.learn_brokers(&response);
-                self.broadcast.responses.push((broker, *response));
-            }
-            return;
-        }
-        if call != self.request_id {
-            return;
-        }
-
-        self.is_in_flight = false;
-        match result {
-            ClientRequestResult::Response(response) => {
-                self.learn_brokers(&response);
-                if let Response::Metadata(metadata) = &*response {
-                    self.controller = Some(BrokerId(metadata.controller_id.0))
-                        .filter(|id| self.known_brokers.contains(id));
-                }
-                self.pending = None;
-                self.outcome = Some(Ok(*response));
-            }
-            ClientRequestResult::Failed(error)
-                if now_ms < self.retry_until_ms
-                    && error.kind != ClientRequestErrorKind::OtherCluster =>
-            {
-                self.not_before_ms = now_ms + RETRY_BACKOFF_MS
-            }
-            ClientRequestResult::Failed(reason) => {
-                self.pending = None;
-                self.outcome = Some(Err(reason));
-            }
-        }
-    }
-}
-
-/// Whether a request changes nothing, so that it can be repeated.
-fn is_read_only_api(api: ApiKey) -> bool {
-    matches!(
-        api,
-        ApiKey::Metadata
-            | ApiKey::ListOffsets
-            | ApiKey::DescribeConfigs
-            | ApiKey::DescribeLogDirs
-            | ApiKey::DescribeQuorum
-            | ApiKey::DescribeCluster
-            | ApiKey::ListPartitionReassignments
-            | ApiKey::DescribeAcls
-            | ApiKey::DescribeUserScramCredentials
-            | ApiKey::DescribeClientQuotas
-    )
+/// Whether a request is a change, which a broker may hold for long. Metadata never is.
+fn is_change(request: &Request) -> bool {
+    request.api() != ApiKey::Metadata && is_mutating_request(request)
 }
 
 /// How long to wait before a request is repeated, if `controller_mutation_rate` has refused all of
@@ -206,7 +110,7 @@ fn mutation_throttle_time(response: &Response) -> Option<Duration> {
 
 /// A connection to a cluster over TCP.
 pub struct TcpTransport {
-    driver: TcpClientDriver<SequentialRequestClient>,
+    driver: TcpClientDriver<RequestBatch>,
     runtime: Runtime,
     started_at: Instant,
     /// How long one command may repeat requests.
@@ -215,6 +119,15 @@ pub struct TcpTransport {
     /// Whether it continues after the timeout.
     has_endless_retries: bool,
     last_request: Option<Request>,
+    /// The receiver of requests for any broker. At first it is a bootstrap server.
+    any_broker: DestinationBroker,
+    /// Replaces the rotation of the driver, which would leave a broker that answers whenever
+    /// another one is down.
+    rotation: AddressRotation,
+    /// The receiver of a request that has failed since the metadata was last refreshed.
+    failed: Option<DestinationBroker>,
+    /// Whether a read has used up [`FIRST_READ_TIMEOUT`].
+    has_timed_out: bool,
 }
 
 impl TcpTransport {
@@ -222,7 +135,7 @@ impl TcpTransport {
     /// does not connect yet.
     pub fn new(bootstrap: &str, client_id: &str) -> io::Result<TcpTransport> {
         TcpTransport::from_driver(TcpClientDriver::new(
-            SequentialRequestClient::default(),
+            RequestBatch::default(),
             bootstrap,
             client_id,
         ))
@@ -231,26 +144,24 @@ impl TcpTransport {
     /// A transport with this connection configuration. It does not connect yet.
     pub fn from_config(config: ConnectionConfig) -> io::Result<TcpTransport> {
         let may_change = !config.is_read_only;
-        Ok(TcpTransport {
-            may_change,
-            ..TcpTransport::from_driver(TcpClientDriver::from_config(
-                SequentialRequestClient::default(),
-                config,
-            ))?
-        })
+        let driver = TcpClientDriver::from_config(RequestBatch::default(), config);
+        Ok(TcpTransport::from_driver(driver)?.with_changes_allowed(may_change))
     }
 
     /// This transport, with or without the permission to change users and to remove leftovers.
-    pub fn with_changes_allowed(self, may_change: bool) -> TcpTransport {
-        TcpTransport { may_change, ..self }
+    pub fn with_changes_allowed(mut self, may_change: bool) -> TcpTransport {
+        self.may_change = may_change;
+        self
     }
 
     /// This transport, changed to wait without a time limit for the replacement of a failed broker.
-    pub fn with_endless_retries(self) -> TcpTransport {
-        TcpTransport { timeout: RETRY_TIME_MIN, has_endless_retries: true, ..self }
+    pub fn with_endless_retries(mut self) -> TcpTransport {
+        self.timeout = RETRY_TIME_MIN;
+        self.has_endless_retries = true;
+        self
     }
 
-    fn from_driver(driver: TcpClientDriver<SequentialRequestClient>) -> io::Result<TcpTransport> {
+    fn from_driver(driver: TcpClientDriver<RequestBatch>) -> io::Result<TcpTransport> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let started_at = Instant::now();
         let last_request = None;
@@ -262,6 +173,10 @@ impl TcpTransport {
             may_change: true,
             has_endless_retries: false,
             last_request,
+            any_broker: DestinationBroker::Any,
+            rotation: AddressRotation::default(),
+            failed: None,
+            has_timed_out: false,
         })
     }
 
@@ -282,95 +197,199 @@ impl TcpTransport {
         scram_users::run_set_password(new, iterations, self)
     }
 
-    fn request_with_retries(
-        &mut self,
-        to: DestinationBroker,
-        request: Request,
-    ) -> Result<Response, ClientRequestError> {
-        let left = self
-            .timeout
-            .saturating_sub(self.started_at.elapsed())
-            .clamp(RETRY_TIME_MIN, self.timeout);
-        // If no broker has ever answered, there is probably none.
-        let left =
-            if self.driver.client.known_brokers.is_empty() { BOOTSTRAP_TIMEOUT } else { left };
-        self.request_with_time_limits(to, request, left, REQUEST_TIMEOUT_MS)
+    /// Fails unless a broker has answered, or does so now.
+    ///
+    /// # Errors
+    /// Why no bootstrap server answers.
+    pub fn connect(&mut self) -> Result<(), ClientRequestError> {
+        if self.driver.client.known_brokers.is_empty() {
+            self.bootstrap(&brokers_request())?;
+        }
+        Ok(())
     }
 
-    /// Sends a request, repeats it for `retry_time`, and waits `timeout_ms` for each response.
-    fn request_with_time_limits(
-        &mut self,
-        to: DestinationBroker,
-        request: Request,
-        retry_time: Duration,
-        timeout_ms: u64,
-    ) -> Result<Response, ClientRequestError> {
-        let reads = is_read_only_api(request.api());
-        let now_ms = self.driver.now_ms();
-        let retry_ms = u64::try_from(retry_time.as_millis()).expect("seconds");
+    /// Leaves the connections in the pool, for another client of the same command. This transport
+    /// takes them again when it needs them.
+    pub fn release_connections(&mut self) {
+        self.driver.release_connections();
+        self.runtime.block_on(self.driver.handle_ready_events());
+    }
 
-        let client = &mut self.driver.client;
-        client.timeout_ms = timeout_ms;
-        client.retry_until_ms = if reads { now_ms + retry_ms } else { 0 };
-        client.not_before_ms = 0;
-        client.pending = Some((to, request));
-        client.outcome = None;
+    /// Sends the first Metadata request. If no broker answers soon, there is probably none.
+    fn bootstrap(&mut self, request: &Request) -> RequestResult {
+        let started_at = Instant::now();
+        loop {
+            let had_timed_out = self.has_timed_out;
+            let result =
+                self.send_required(vec![(DestinationBroker::Any, request.clone())]).remove(0);
+            self.failed = None;
+            let Err(mut error) = result else { return result };
 
-        let driver = &mut self.driver;
-        self.runtime.block_on(async {
-            loop {
-                driver.step(Duration::from_millis(REQUEST_TIMEOUT_MS)).await;
-                if let Some(outcome) = driver.client.outcome.take() {
-                    return outcome;
-                }
+            let is_first_timeout = self.has_timed_out && !had_timed_out;
+            let has_time = is_first_timeout || started_at.elapsed() < BOOTSTRAP_TIMEOUT;
+            if !error.is_retriable || !has_time {
+                error.is_retriable &= self.has_endless_retries;
+                error.may_have_arrived = false;
+                return Err(error);
             }
-        })
+            std::thread::sleep(BOOTSTRAP_BACKOFF);
+        }
     }
 
-    /// The broker for a request, once its address is known.
+    /// After a failure, asks the other brokers for their metadata. The first to answer gets the
+    /// further requests for any broker.
+    fn refresh_metadata(&mut self) {
+        let Some(failed) = self.failed.take() else { return };
+        let listed =
+            self.driver.client.listed_brokers.iter().copied().map(DestinationBroker::Broker);
+        let mut candidates = Vec::from_iter(listed.take(ASKED_BROKERS_MAX));
+        candidates.insert(0, DestinationBroker::Any);
+        candidates.retain(|to| *to != failed);
+
+        let requests = candidates.iter().map(|to| (*to, brokers_request()));
+        self.start(requests.collect(), BROADCAST_TIMEOUT);
+        while self.driver.client.is_waiting() && self.driver.client.first_responder().is_none() {
+            self.step(BROADCAST_TIMEOUT);
+        }
+        self.driver.bootstrap_broker = None;
+        self.any_broker = self.driver.client.first_responder().unwrap_or(DestinationBroker::Any);
+    }
+
+    /// The receiver of a request, once its address is known.
     fn resolve_target(
         &mut self,
         to: DestinationBroker,
-        api: ApiKey,
+        request: &Request,
     ) -> Result<DestinationBroker, ClientRequestError> {
-        let needs_controller = to == DestinationBroker::Any && !is_read_only_api(api);
-        let known = &self.driver.client.known_brokers;
-        let is_known = match to {
-            DestinationBroker::Any => !known.is_empty(),
-            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
-                known.contains(&broker)
+        self.connect()?;
+        if let Some(broker) = self.driver.bootstrap_broker.take()
+            && self.any_broker == DestinationBroker::Any
+        {
+            self.any_broker = DestinationBroker::Broker(broker);
+        }
+        self.refresh_metadata();
+
+        match to {
+            // With KRaft every broker forwards changes, and the controller id is a random broker.
+            DestinationBroker::Any if self.driver.may_use_zookeeper && is_change(request) => {
+                self.fetch_brokers()?;
+                Ok(self.driver.client.controller.map_or(self.any_broker, DestinationBroker::Broker))
             }
+            DestinationBroker::Any => Ok(self.any_broker),
+            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
+                if !self.driver.client.known_brokers.contains(&broker) {
+                    self.fetch_brokers()?;
+                }
+                if self.driver.client.known_brokers.contains(&broker) {
+                    return Ok(to);
+                }
+                let reason = format!("there is no broker {broker}, or it is not running");
+                Err(ClientRequestError::no_such_broker(reason))
+            }
+        }
+    }
+
+    /// Updates the brokers and the controller. An error is that of the request that needs them.
+    fn fetch_brokers(&mut self) -> Result<(), ClientRequestError> {
+        let result = self.send_required(vec![(self.any_broker, brokers_request())]).remove(0);
+        result.map(drop).map_err(|error| ClientRequestError { may_have_arrived: false, ..error })
+    }
+
+    /// Sends requests without whose responses the command has to try again.
+    fn send_required(&mut self, requests: Vec<(DestinationBroker, Request)>) -> Vec<RequestResult> {
+        let receivers = Vec::from_iter(requests.iter().map(|(to, _)| *to));
+        let has_change = requests.iter().any(|(_, request)| is_change(request));
+        let uses_zookeeper = requests.iter().any(|(_, request)| needs_zookeeper(request));
+        let timeout = if has_change || (uses_zookeeper && self.driver.may_use_zookeeper) {
+            REQUEST_TIMEOUT
+        } else if self.has_timed_out {
+            REQUEST_TIMEOUT - FIRST_READ_TIMEOUT
+        } else {
+            FIRST_READ_TIMEOUT
         };
 
-        // The controller may have moved since the last time.
-        if !is_known || needs_controller {
-            self.request_with_retries(
-                DestinationBroker::Any,
-                ClientMetadataCache::build_request(Some(&[]), false),
-            )?;
-        }
+        let sent_at = Instant::now();
+        self.driver.waits_for_setup = true;
+        let mut results = self.exchange(requests, timeout);
+        self.driver.waits_for_setup = false;
 
-        let client = &self.driver.client;
-        match to {
-            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)
-                if !client.known_brokers.contains(&broker) =>
-            {
-                Err(ClientRequestError::connection_failed(format!(
-                    "there is no broker {broker}, or it is not running"
-                )))
+        for (to, result) in receivers.into_iter().zip(&mut results) {
+            let Err(error) = result else { continue };
+            if !error.kind.is_temporary() {
+                continue;
             }
-            // Brokers with KRaft forward changes to the controller, older ones do not.
-            DestinationBroker::Any if needs_controller => {
-                Ok(client.controller.map_or(to, DestinationBroker::Broker))
+
+            self.failed = Some(to);
+            if to == DestinationBroker::Any {
+                self.rotation.advance();
             }
-            _ => Ok(to),
+            if error.may_have_arrived {
+                self.has_timed_out |= sent_at.elapsed() >= timeout;
+                error.is_retriable &= !(uses_zookeeper && self.driver.may_use_zookeeper);
+            }
         }
+        results
+    }
+
+    /// Sends requests whose responses the command can do without.
+    fn send_optional(&mut self, requests: Vec<(DestinationBroker, Request)>) -> Vec<RequestResult> {
+        self.exchange(requests, BEST_EFFORT_TIMEOUT)
+    }
+
+    /// Sends requests at the same time, and waits for their results. A suspended broker closes no
+    /// connection, so the wait for a broker also ends when the cluster has fenced it.
+    fn exchange(
+        &mut self,
+        requests: Vec<(DestinationBroker, Request)>,
+        timeout: Duration,
+    ) -> Vec<RequestResult> {
+        self.start(requests, timeout);
+        let mut next_check_at = Instant::now() + FENCING_CHECK_DELAY;
+        while self.driver.client.is_waiting() {
+            if Instant::now() >= next_check_at {
+                self.driver.client.check_fencing();
+                next_check_at = Instant::now() + FENCING_CHECK_INTERVAL;
+            }
+            self.step(next_check_at.saturating_duration_since(Instant::now()));
+
+            for broker in self.driver.client.take_fenced() {
+                let reason =
+                    format!("broker {broker} does not answer, and the cluster has fenced it");
+                let error = ClientRequestError::connection_failed(reason);
+                self.runtime.block_on(self.driver.disconnect(broker, error));
+            }
+        }
+        self.driver.client.take_results()
+    }
+
+    fn start(&mut self, requests: Vec<(DestinationBroker, Request)>, timeout: Duration) {
+        // A broker may have closed a connection while nothing has read from it.
+        self.runtime.block_on(self.driver.handle_ready_events());
+        self.driver.rotation = self.rotation.clone();
+        self.driver.client.start(requests, timeout);
+    }
+
+    fn step(&mut self, limit: Duration) {
+        self.runtime.block_on(self.driver.step(limit));
+    }
+
+    /// Passes requests for brokers of the metadata to `send`, and pairs each result with its broker.
+    fn send_to_brokers(
+        &mut self,
+        requests: Vec<(BrokerId, Request)>,
+        send: impl FnOnce(&mut Self, Vec<(DestinationBroker, Request)>) -> Vec<RequestResult>,
+    ) -> BrokerResults {
+        let brokers = Vec::from_iter(requests.iter().map(|(broker, _)| *broker));
+        let requests = requests
+            .into_iter()
+            .map(|(broker, request)| (DestinationBroker::Broker(broker), request));
+        brokers.into_iter().zip(send(self, requests.collect())).collect()
     }
 
     /// Waits for as long as a quota demands. That time does not count for the command's timeout.
     /// False if it is too long.
     fn wait_for_quota(&mut self, throttle_time: Duration) -> bool {
-        let pause = throttle_time.max(CONTROLLER_BACKOFF);
+        let pause = throttle_time.max(LONG_BACKOFF);
         if self.started_at.elapsed() + pause > QUOTA_TIMEOUT {
             return false;
         }
@@ -382,6 +401,12 @@ impl TcpTransport {
         std::thread::sleep(pause);
         self.timeout += pause;
         true
+    }
+}
+
+impl Drop for TcpTransport {
+    fn drop(&mut self) {
+        self.driver.release_connections();
     }
 }
 
@@ -398,8 +423,7 @@ impl Transport for TcpTransport {
     }
 
     fn may_use_zookeeper(&mut self) -> bool {
-        self.resolve_target(DestinationBroker::Any, ApiKey::Metadata).is_err()
-            || self.driver.may_use_zookeeper
+        self.connect().is_err() || self.driver.may_use_zookeeper
     }
 
     fn allows_cleanup(&self) -> bool {
@@ -419,19 +443,15 @@ impl Transport for TcpTransport {
         self.driver.record_error(Instant::now().into(), error.reason.clone());
     }
 
-    fn wait_past_timeout(&mut self, error: &AdminError) -> bool {
-        // A retry cannot solve these.
-        let is_final = self.is_auth_failed()
-            || self.driver.other_cluster_error().is_some()
-            || matches!(
-                error.no_response,
-                Some(ClientRequestErrorKind::UnsupportedApi | ClientRequestErrorKind::ReadOnly)
-            );
-        if is_final || !self.has_endless_retries {
+    fn wait_past_timeout(&mut self, error: &AdminError, elapsed: Duration) -> bool {
+        let is_final = self.is_auth_failed() || self.driver.other_cluster_error().is_some();
+        let has_time =
+            self.has_endless_retries || (error.no_response.is_some() && elapsed < RETRY_TIME_MIN);
+        if is_final || !has_time {
             return false;
         }
         self.on_retry(error);
-        std::thread::sleep(CONTROLLER_BACKOFF);
+        std::thread::sleep(LONG_BACKOFF);
         true
     }
 
@@ -441,17 +461,14 @@ impl Transport for TcpTransport {
         request: Request,
     ) -> Result<Response, ClientRequestError> {
         self.last_request = Some(request.clone());
-        let changes = to == DestinationBroker::Any && !is_read_only_api(request.api());
+        let is_first = self.driver.client.known_brokers.is_empty();
+        if is_first && to == DestinationBroker::Any && request.api() == ApiKey::Metadata {
+            return self.bootstrap(&request);
+        }
 
         loop {
-            let found = self.resolve_target(to, request.api())?;
-            match self.request_with_retries(found, request.clone()) {
-                // Until its session ends, a cluster names a controller that has just failed. That
-                // one did not get the request, so another one may.
-                Err(_)
-                    if changes
-                        && self.driver.was_unreachable()
-                        && self.wait_before_retry(CONTROLLER_BACKOFF) => {}
+            let found = self.resolve_target(to, &request)?;
+            match self.send_required(vec![(found, request.clone())]).remove(0) {
                 Ok(response)
                     if mutation_throttle_time(&response)
                         .is_some_and(|time| self.wait_for_quota(time)) => {}
@@ -465,8 +482,21 @@ impl Transport for TcpTransport {
         to: DestinationBroker,
         request: Request,
     ) -> Result<Response, ClientRequestError> {
-        let to = self.resolve_target(to, request.api())?;
-        self.request_with_time_limits(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
+        let to = self.resolve_target(to, &request)?;
+        self.send_optional(vec![(to, request)]).remove(0)
+    }
+
+    fn send_all(
+        &mut self,
+        requests: Vec<(BrokerId, Request)>,
+        _: fn(&Response) -> bool,
+    ) -> BrokerResults {
+        self.last_request = requests.first().map(|(_, request)| request.clone());
+        self.send_to_brokers(requests, Self::send_required)
+    }
+
+    fn send_all_best_effort(&mut self, requests: Vec<(BrokerId, Request)>) -> BrokerResults {
+        self.send_to_brokers(requests, Self::send_optional)
     }
 
     fn send_to_each(
@@ -474,24 +504,49 @@ impl Transport for TcpTransport {
         brokers: &[BrokerId],
         request: &Request,
     ) -> Vec<(BrokerId, Response)> {
-        let driver = &mut self.driver;
-        driver.client.broadcast.unsent =
-            brokers.iter().map(|broker| (*broker, request.clone())).collect();
+        let mut requests = Vec::from_iter(brokers.iter().map(|broker| (*broker, request.clone())));
+        requests.sort_by_key(|(broker, _)| *broker);
 
-        // A broker that is down is no reason to leave the one that answers requests for any broker.
-        let rotation = driver.rotation.clone();
-        self.runtime.block_on(async {
-            while !driver.client.broadcast.unsent.is_empty()
-                || !driver.client.broadcast.in_flight.is_empty()
-            {
-                driver.step(Duration::from_millis(BROADCAST_TIMEOUT_MS)).await;
+        let results =
+            self.send_to_brokers(requests, |this, all| this.exchange(all, BROADCAST_TIMEOUT));
+        results.into_iter().filter_map(|(broker, result)| Some((broker, result.ok()?))).collect()
+    }
+
+    fn look_up_topic(&mut self, name: &str) -> TopicLookup {
+        let response = send_read(self, DestinationBroker::Any, topic_request(name));
+        response.as_ref().map_or(TopicLookup::Unknown, read_topic)
+    }
+
+    fn wait_for_new_topic(&mut self, name: &str, id: TopicId, replicas: &[BrokerId]) {
+        let deadline = Instant::now() + NEW_TOPIC_TIMEOUT;
+        let listed = &self.driver.client.listed_brokers;
+        let holders = replicas.iter().filter(|broker| listed.contains(broker));
+        let brokers = BTreeSet::from_iter(holders.chain(listed.iter().take(ASKED_BROKERS_MAX)));
+        let mut behind =
+            Vec::from_iter(brokers.into_iter().copied().map(DestinationBroker::Broker));
+
+        let is_behind = |response: Response| match read_topic(&response) {
+            TopicLookup::Present { id: known, .. } => known != id,
+            found => found == TopicLookup::Absent,
+        };
+        loop {
+            self.start(
+                behind.iter().map(|to| (*to, topic_request(name))).collect(),
+                NEW_TOPIC_TIMEOUT,
+            );
+            while self.driver.client.is_waiting() && Instant::now() < deadline {
+                self.step(deadline.saturating_duration_since(Instant::now()));
             }
-        });
-        driver.rotation = rotation;
 
-        let mut responses = std::mem::take(&mut driver.client.broadcast.responses);
-        responses.sort_by_key(|(broker, _)| *broker);
-        responses
+            let results = behind.into_iter().zip(self.driver.client.take_results());
+            behind = results
+                .filter_map(|(to, result)| result.is_ok_and(is_behind).then_some(to))
+                .collect();
+            if behind.is_empty() || Instant::now() >= deadline {
+                return;
+            }
+            std::thread::sleep(NEW_TOPIC_INTERVAL);
+        }
     }
 
     fn wait_before_retry(&mut self, pause: Duration) -> bool {

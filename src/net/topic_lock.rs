@@ -149,10 +149,8 @@ fn join_and_heartbeat(
                 return;
             }
             // A member with a claim keeps trying: the coordinator may have moved.
-            Err(_) if member.is_held => {}
-            Err(failure)
-                if (failure.is_retriable || failure.no_response.is_some())
-                    && began.elapsed() < ACQUIRE_TIMEOUT => {}
+            Err(failure) if member.is_held && !failure.is_other_cluster() => {}
+            Err(failure) if failure.is_temporary() && began.elapsed() < ACQUIRE_TIMEOUT => {}
             Err(failure) => {
                 shared.set_status(TopicLockStatus::Ended(
                     member.membership,

@@ -111,7 +111,7 @@ async fn serve_queue(
     };
 
     let connection =
-        connection::run_connection(opened, address, config, unsent, &event_sender, tracker);
+        connection::run_connection(&mut opened, address, config, unsent, &event_sender, tracker);
     tokio::select! {
         ended = connection => ended,
         () = one_at_a_time => Ok(()),

@@ -1,15 +1,15 @@
 //! Passes each `group` command to the module that executes it.
 
 use super::{delete_offsets, describe, list, reset};
+use crate::all_brokers::list_reply;
 use crate::{Transport, deletion, with_retries};
 use kafkarium_command::{GroupCommand, Reply};
 
 /// Runs a command about groups.
 pub(crate) fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
-        GroupCommand::List { listed, lag } => {
-            list::list_groups(listed, *lag, transport).map(Reply::from)
-        }
+        GroupCommand::List { listed, lag } => list::list_groups(listed, *lag, transport)
+            .map(|(list, failure)| list_reply(list, failure)),
         GroupCommand::Describe { name } => {
             with_retries(transport, |transport| describe::describe(name, transport))
                 .map(Reply::from)

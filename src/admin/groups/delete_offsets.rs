@@ -2,7 +2,7 @@
 
 use super::reset::fetch_group_offsets;
 use super::{describe, find_coordinator, to_group_id};
-use crate::{AdminError, Transport, check_error, send_request, with_retries};
+use crate::{AdminError, Transport, check_change_error, send_change, with_retries};
 use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use kafka_protocol::messages::offset_delete_request::{
     OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
@@ -71,10 +71,10 @@ impl<'a> TopicOffsets<'a> {
             let request = DeleteShareGroupOffsetsRequest::default()
                 .with_group_id(group_id)
                 .with_topics(vec![topic]);
-            let response = send_request!(transport, to, DeleteShareGroupOffsets, request)?;
-            check_error(self.group, response.error_code, response.error_message.as_ref())?;
+            let response = send_change!(transport, to, DeleteShareGroupOffsets, request)?;
+            check_change_error(self.group, response.error_code, response.error_message.as_ref())?;
             return response.responses.iter().try_for_each(|topic| {
-                check_error(self.topic, topic.error_code, topic.error_message.as_ref())
+                check_change_error(self.topic, topic.error_code, topic.error_message.as_ref())
             });
         }
 
@@ -85,10 +85,10 @@ impl<'a> TopicOffsets<'a> {
             .with_partitions(self.partitions.iter().map(partition).collect());
         let request =
             OffsetDeleteRequest::default().with_group_id(group_id).with_topics(vec![topic]);
-        let response = send_request!(transport, to, OffsetDelete, request)?;
-        check_error(self.group, response.error_code, None)?;
+        let response = send_change!(transport, to, OffsetDelete, request)?;
+        check_change_error(self.group, response.error_code, None)?;
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
-        results.try_for_each(|partition| check_error(self.topic, partition.error_code, None))
+        results.try_for_each(|partition| check_change_error(self.topic, partition.error_code, None))
     }
 }
 

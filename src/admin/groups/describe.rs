@@ -9,7 +9,9 @@ use super::super::{AdminError, Transport, check_error, send_request, topics};
 use super::description::{
     CONSUMER, GroupDescription, GroupReport, MemberDescription, PartitionProgress,
 };
-use super::{OffsetsByPartition, fetch_committed, find_coordinator, share_groups, to_group_id};
+use super::{
+    OffsetsByPartition, fetch_committed, find_coordinator, if_supported, share_groups, to_group_id,
+};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest,
     consumer_group_describe_response as newer, describe_groups_response as classic,
@@ -70,14 +72,13 @@ fn describe_consumer_group(
 ) -> Result<Option<GroupDescription>, AdminError> {
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
     // A cluster without this API has no such groups.
-    let Ok(response) = send_request!(
+    let result = send_request!(
         transport,
         DestinationBroker::Broker(coordinator),
         ConsumerGroupDescribe,
         request
-    ) else {
-        return Ok(None);
-    };
+    );
+    let Some(response) = if_supported(result)? else { return Ok(None) };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
 
     match ErrorCode::from_code(found.error_code) {
@@ -100,14 +101,13 @@ fn describe_streams_group(
         include_authorized_operations: false,
     };
     // A cluster without this API has no such groups.
-    let Ok(response) = send_request!(
+    let result = send_request!(
         transport,
         DestinationBroker::Broker(coordinator),
         StreamsGroupDescribe,
         request
-    ) else {
-        return Ok(None);
-    };
+    );
+    let Some(response) = if_supported(result)? else { return Ok(None) };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
 
     match ErrorCode::from_code(found.error_code) {

@@ -3,11 +3,10 @@
 //! Invariants: groups share their requests, so the cost grows only slowly with their number. A
 //! value that cannot be found is unknown, and never 0.
 
-use super::super::{Transport, fetch_metadata, send_request, topics};
+use super::super::{Transport, fetch_metadata, topics};
 use super::description::{CONSUMER, MemberDescription};
 use super::listed_group::{GroupActivity, ListedGroup, TotalLag};
 use super::{OffsetsByPartition, describe, fetch_committed, share_groups, to_group_id};
-use crate::AdminError;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
@@ -15,8 +14,8 @@ use kafka_protocol::messages::{
     ListOffsetsRequest, OffsetFetchRequest,
 };
 use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, lag};
-use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
+use kafkarium_client::{ClientRequestError, DestinationBroker};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,13 +51,23 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
         }
     }
 
-    for ((coordinator, is_consumer_protocol), names) in batches {
+    let mut requests = Vec::new();
+    let mut chunks = Vec::new();
+    for (&(coordinator, is_consumer_protocol), names) in &batches {
         for names in names.chunks(GROUPS_PER_REQUEST) {
-            found.members.extend(
-                fetch_members(names, is_consumer_protocol, coordinator, transport)
-                    .unwrap_or_default(),
-            );
-            found.offsets.extend(fetch_offsets(names, coordinator, transport));
+            requests.push((coordinator, members_request(names, is_consumer_protocol)));
+            requests.push((coordinator, offsets_request(names)));
+            chunks.push(names);
+        }
+    }
+
+    let mut results = transport.send_all(requests, |_| false).into_iter();
+    for names in chunks {
+        if let Some((_, Ok(response))) = results.next() {
+            found.members.extend(read_members(response));
+        }
+        if let Some((coordinator, result)) = results.next() {
+            found.offsets.extend(read_offsets(result, names, coordinator, transport));
         }
     }
 
@@ -101,7 +110,9 @@ impl Measurements {
         self.members.insert(name.clone(), description.members);
 
         if description.protocol_type != SHARE_GROUP_TYPE {
-            self.offsets.extend(fetch_offsets(&[name], *coordinator, transport));
+            let result =
+                transport.send(DestinationBroker::Broker(*coordinator), offsets_request(&[name]));
+            self.offsets.extend(read_offsets(result, &[name], *coordinator, transport));
         } else if let Ok(offsets) = share_groups::fetch_share_offsets(name, *coordinator, transport)
         {
             let ends = fetch_ends(&offsets.starts.keys().collect(), transport);
@@ -111,35 +122,29 @@ impl Measurements {
     }
 }
 
-/// The members of some groups of one coordinator, by group. A group with an error is left out.
-fn fetch_members(
-    names: &[&str],
-    is_consumer_protocol: bool,
-    coordinator: BrokerId,
-    transport: &mut dyn Transport,
-) -> Result<Vec<(String, Vec<MemberDescription>)>, AdminError> {
-    let to = DestinationBroker::Broker(coordinator);
+/// The request for the members of some groups of one coordinator.
+fn members_request(names: &[&str], is_consumer_protocol: bool) -> Request {
     let ids = names.iter().map(|name| to_group_id(name)).collect();
-    let mut found = Vec::new();
-
     if is_consumer_protocol {
-        let request = ConsumerGroupDescribeRequest::default().with_group_ids(ids);
-        let groups = send_request!(transport, to, ConsumerGroupDescribe, request)?.groups;
-        for group in groups.into_iter().filter(|group| group.error_code == 0) {
+        Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest::default().with_group_ids(ids))
+    } else {
+        Request::DescribeGroups(DescribeGroupsRequest::default().with_groups(ids))
+    }
+}
+
+/// The members in its response, by group. A group with an error is left out.
+fn read_members(response: Response) -> Vec<(String, Vec<MemberDescription>)> {
+    let mut found = Vec::new();
+    if let Response::ConsumerGroupDescribe(response) = response {
+        for group in response.groups.into_iter().filter(|group| group.error_code == 0) {
             let members = group.members.into_iter().map(describe::from_consumer_member);
             found.push((group.group_id.to_string(), members.collect()));
         }
-        return Ok(found);
+        return found;
     }
 
-    let groups = send_request!(
-        transport,
-        to,
-        DescribeGroups,
-        DescribeGroupsRequest::default().with_groups(ids)
-    )?
-    .groups;
-    for group in groups.into_iter().filter(|group| group.error_code == 0) {
+    let Response::DescribeGroups(response) = response else { return found };
+    for group in response.groups.into_iter().filter(|group| group.error_code == 0) {
         let is_consumers = &*group.protocol_type == CONSUMER;
         let members = group
             .members
@@ -147,15 +152,10 @@ fn fetch_members(
             .map(|member| describe::from_classic_member(member, is_consumers));
         found.push((group.group_id.to_string(), members.collect()));
     }
-    Ok(found)
+    found
 }
 
-/// The committed offsets of those groups for which the coordinator returns them.
-fn fetch_offsets(
-    names: &[&str],
-    coordinator: BrokerId,
-    transport: &mut dyn Transport,
-) -> BTreeMap<String, OffsetsByPartition> {
+fn offsets_request(names: &[&str]) -> Request {
     let request = OffsetFetchRequest::default().with_groups(
         names
             .iter()
@@ -168,14 +168,21 @@ fn fetch_offsets(
             .collect(),
     );
 
-    let groups = match send_request!(
-        transport,
-        DestinationBroker::Broker(coordinator),
-        OffsetFetch,
-        request
-    ) {
-        Ok(response) if response.groups.len() == names.len() => response.groups,
-        Err(error) if error.is_temporary() => return BTreeMap::new(),
+    Request::OffsetFetch(request)
+}
+
+/// The committed offsets of those groups for which the coordinator returns them.
+fn read_offsets(
+    result: Result<Response, ClientRequestError>,
+    names: &[&str],
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> BTreeMap<String, OffsetsByPartition> {
+    let groups = match result {
+        Ok(Response::OffsetFetch(response)) if response.groups.len() == names.len() => {
+            response.groups
+        }
+        Err(error) if error.kind.is_temporary() => return BTreeMap::new(),
         // Before Kafka 3.0 a request has a single group.
         _ => {
             let alone = |name: &&str| {
@@ -225,7 +232,7 @@ fn fetch_ends(
         }
     }
 
-    let mut ends = OffsetsByPartition::new();
+    let mut requests = Vec::new();
     for (leader, topics) in by_leader {
         let topic = |(name, parts): (String, _)| {
             ListOffsetsTopic::default().with_name(to_topic_name(&name)).with_partitions(parts)
@@ -233,8 +240,11 @@ fn fetch_ends(
         let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1));
         let request =
             Request::ListOffsets(request.with_topics(topics.into_iter().map(topic).collect()));
+        requests.push((leader, request));
+    }
 
-        let result = transport.send_best_effort(DestinationBroker::Broker(leader), request);
+    let mut ends = OffsetsByPartition::new();
+    for (_, result) in transport.send_all_best_effort(requests) {
         let Ok(Response::ListOffsets(response)) = result else { continue };
         for topic in &response.topics {
             let answered = topic.partitions.iter().filter(|part| part.error_code == 0);

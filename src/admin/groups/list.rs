@@ -4,13 +4,12 @@
 
 use super::listed_group::ListedGroup;
 use super::{AdminError, lags};
-use crate::{
-    Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, topics, with_retries,
-};
+use crate::all_brokers::{BrokerResponses, ask_all_brokers};
+use crate::{Transport, topics};
 use kafka_protocol::messages::ListGroupsRequest;
 use kafkarium_base::format::{format_counted_noun, format_table};
-use kafkarium_client::DestinationBroker;
 use kafkarium_command::{NameListArgs, Reply};
+use kafkarium_protocol::codec::{Request, Response};
 use serde_json::json;
 
 /// The result of `group list`.
@@ -22,31 +21,20 @@ pub(crate) struct GroupList {
     leaderless_partitions: usize,
 }
 
-/// Lists the groups, and with `measures_lag` also their members and lags.
+/// Lists the groups, and with `measures_lag` also their members and lags. The error beside the
+/// list names the brokers whose groups are missing.
 pub(crate) fn list_groups(
     listed: &NameListArgs,
     measures_lag: bool,
     transport: &mut dyn Transport,
-) -> Result<GroupList, AdminError> {
-    let mut list = with_retries(transport, |transport| fetch_groups(listed, transport))?;
-    if measures_lag {
-        lags::measure(&mut list.groups, transport);
-    }
-    Ok(list)
-}
+) -> Result<(GroupList, Option<AdminError>), AdminError> {
+    let request = Request::ListGroups(ListGroupsRequest::default());
+    let BrokerResponses { metadata, responses, failure } =
+        ask_all_brokers(&request, "groups", transport)?;
 
-fn fetch_groups(
-    listed: &NameListArgs,
-    transport: &mut dyn Transport,
-) -> Result<GroupList, AdminError> {
-    let metadata = fetch_metadata(None, transport)?;
     let mut groups = Vec::new();
-    for broker in &metadata.brokers {
-        let coordinator = from_wire_broker_id(broker.node_id);
-        let to = DestinationBroker::Broker(coordinator);
-        let response = send_request!(transport, to, ListGroups, ListGroupsRequest::default())?;
-        check_error(&format!("broker {coordinator}"), response.error_code, None)?;
-
+    for (coordinator, response) in responses {
+        let Response::ListGroups(response) = response else { continue };
         groups.extend(response.groups.iter().map(|group| ListedGroup {
             name: group.group_id.to_string(),
             state: group.group_state.to_string(),
@@ -58,6 +46,9 @@ fn fetch_groups(
     }
     groups.retain(|group| listed.selects(&group.name));
     groups.sort_by(|one, other| one.name.cmp(&other.name));
+    if measures_lag {
+        lags::measure(&mut groups, transport);
+    }
 
     let leaderless_partitions = metadata
         .topics
@@ -66,7 +57,7 @@ fn fetch_groups(
         .flat_map(|topic| &topic.partitions)
         .filter(|partition| partition.leader_id.0 < 0)
         .count();
-    Ok(GroupList { listed: listed.clone(), groups, leaderless_partitions })
+    Ok((GroupList { listed: listed.clone(), groups, leaderless_partitions }, failure))
 }
 
 impl From<GroupList> for Reply {

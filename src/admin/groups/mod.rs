@@ -17,7 +17,10 @@ pub mod topic_lock;
 pub use description::{GroupReport, PartitionProgress};
 pub use listed_group::ListedGroup;
 
-use super::{AdminError, Transport, check_error, from_wire_broker_id, send_request, str_bytes};
+use super::{
+    AdminError, Transport, check_change_error, check_error, from_wire_broker_id, send_change,
+    send_request, str_bytes,
+};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -51,6 +54,14 @@ pub(crate) fn find_coordinator(
         .ok_or_else(|| AdminError::new("the broker has named no coordinator"))?;
     check_error(group, found.error_code, None)?;
     Ok(from_wire_broker_id(found.node_id))
+}
+
+/// The response to an API that older clusters lack; `None` for such a cluster.
+fn if_supported<T>(result: Result<T, AdminError>) -> Result<Option<T>, AdminError> {
+    match result {
+        Err(error) if error.is_retriable => Err(error),
+        result => Ok(result.ok()),
+    }
 }
 
 fn to_group_id(group: &str) -> GroupId {
@@ -132,7 +143,7 @@ fn commit_with_metadata<'a>(
                 .collect(),
         );
     let response =
-        send_request!(transport, DestinationBroker::Broker(coordinator), OffsetCommit, request)?;
+        send_change!(transport, DestinationBroker::Broker(coordinator), OffsetCommit, request)?;
 
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|partition| match ErrorCode::from_code(partition.error_code) {
@@ -142,7 +153,7 @@ fn commit_with_metadata<'a>(
         {
             Err(AdminError::new_retriable(format!("{name}: {error}")))
         }
-        _ => check_error(name, partition.error_code, None),
+        _ => check_change_error(name, partition.error_code, None),
     })
 }
 
@@ -156,7 +167,7 @@ pub(crate) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), Ad
     let coordinator = find_coordinator(name, transport)?;
     let request = DeleteGroupsRequest::default().with_groups_names(vec![to_group_id(name)]);
     let response =
-        send_request!(transport, DestinationBroker::Broker(coordinator), DeleteGroups, request)?;
+        send_change!(transport, DestinationBroker::Broker(coordinator), DeleteGroups, request)?;
     let error = response.results.first().map_or(0, |result| result.error_code);
 
     match ErrorCode::from_code(error) {
@@ -168,6 +179,6 @@ pub(crate) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), Ad
             ErrorCode::NonEmptyGroup,
             format!("{name} has members: stop its consumers first"),
         )),
-        _ => check_error(name, error, None),
+        _ => check_change_error(name, error, None),
     }
 }

@@ -4,9 +4,11 @@
 //! Invariant: the start offset changes only while the group has no members, as the cluster
 //! requires.
 
-use super::super::{AdminError, Transport, check_error, send_request};
+use super::super::{
+    AdminError, Transport, check_change_error, check_error, send_change, send_request,
+};
 use super::description::{GroupDescription, MemberDescription};
-use super::{OffsetsByPartition, to_group_id};
+use super::{OffsetsByPartition, if_supported, to_group_id};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
@@ -26,14 +28,13 @@ pub(super) fn describe_share_group(
     transport: &mut dyn Transport,
 ) -> Result<Option<GroupDescription>, AdminError> {
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
-    let Ok(response) = send_request!(
+    let result = send_request!(
         transport,
         DestinationBroker::Broker(coordinator),
         ShareGroupDescribe,
         request
-    ) else {
-        return Ok(None);
-    };
+    );
+    let Some(response) = if_supported(result)? else { return Ok(None) };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
     check_error(group, found.error_code, found.error_message.as_ref())?;
 
@@ -153,14 +154,15 @@ pub(super) fn alter_start_offsets(
                 })
                 .collect(),
         );
-    let response = send_request!(
+    let response = send_change!(
         transport,
         DestinationBroker::Broker(coordinator),
         AlterShareGroupOffsets,
         request
     )?;
 
-    check_error(group, response.error_code, response.error_message.as_ref())?;
+    check_change_error(group, response.error_code, response.error_message.as_ref())?;
     let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-    partitions.try_for_each(|one| check_error(group, one.error_code, one.error_message.as_ref()))
+    partitions
+        .try_for_each(|one| check_change_error(group, one.error_code, one.error_message.as_ref()))
 }

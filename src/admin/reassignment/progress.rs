@@ -13,7 +13,6 @@ use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafkarium_base::format::{format_bytes, format_duration};
-use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::codec::{Request, Response};
@@ -46,7 +45,7 @@ pub(super) fn fetch_replica_sizes(
             .push(partition.partition);
     }
 
-    let mut found = BTreeMap::new();
+    let mut requests = Vec::new();
     for (broker, topics) in of_broker {
         let topics = topics.into_iter().map(|(name, numbers)| {
             DescribableLogDirTopic::default()
@@ -54,8 +53,11 @@ pub(super) fn fetch_replica_sizes(
                 .with_partitions(numbers)
         });
         let request = DescribeLogDirsRequest::default().with_topics(Some(topics.collect()));
-        let result =
-            transport.send(DestinationBroker::Broker(broker), Request::DescribeLogDirs(request));
+        requests.push((broker, Request::DescribeLogDirs(request)));
+    }
+
+    let mut found = BTreeMap::new();
+    for (broker, result) in transport.send_all(requests, |_| false) {
         let Ok(Response::DescribeLogDirs(response)) = result else { continue };
         for topic in response.results.iter().flat_map(|dir| &dir.topics) {
             for log in topic.partitions.iter().filter(|log| !log.is_future_key) {

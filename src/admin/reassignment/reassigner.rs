@@ -416,13 +416,14 @@ impl ReplayableAdminOperation for ReassignmentStateMachine {
     type Outcome = ReassignmentStateMachine;
 
     fn execute(&self, transport: &mut dyn Transport) -> ReassignmentStateMachine {
-        self.try_poll(transport).unwrap_or_else(|error| self.failure_outcome(error.reason))
+        self.try_poll(transport).unwrap_or_else(|error| self.failure_outcome(error))
     }
 
     /// A broker may be down for a while.
-    fn failure_outcome(&self, reason: String) -> ReassignmentStateMachine {
+    fn failure_outcome(&self, error: AdminError) -> ReassignmentStateMachine {
         let failures = self.failures + 1;
-        let outcome = (failures >= FAILURES_MAX).then_some(ReassignmentOutcome::Failed(reason));
+        let is_final = failures >= FAILURES_MAX || error.is_other_cluster();
+        let outcome = is_final.then_some(ReassignmentOutcome::Failed(error.reason));
         ReassignmentStateMachine { failures, outcome, ..self.clone() }
     }
 }

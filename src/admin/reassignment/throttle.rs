@@ -10,13 +10,17 @@
 //!
 //! Not here: when all moves have ended (`reassigner`).
 
-use super::super::{AdminError, Transport, configs, fetch_metadata, partitions, send_request};
+use super::super::{
+    AdminError, Transport, configs, fetch_metadata, partitions, send_request, unpack_response,
+    with_retries,
+};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
+use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::values::{KeyValueArg, join_ids};
 use kafkarium_command::{ConfigResourceArg, PartitionArg};
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -151,7 +155,7 @@ pub(super) fn set(
     let permanent = match before {
         Some(before) => before.permanent.clone(),
         // Without the right to read settings we assume no permanent throttle.
-        None => fetch(transport).unwrap_or_default().permanent,
+        None => fetch(transport).or_else(AdminError::default_unless_retriable)?.permanent,
     };
     let brokers = if permanent.is_empty() { brokers } else { Vec::new() };
 
@@ -195,8 +199,8 @@ pub(super) fn set(
         for (topic, key, value) in topic_overrides {
             applied.replaced.push((ConfigResourceArg::Topic(topic), KeyValueArg { key, value }));
         }
-        for &broker in &brokers {
-            for (_, key, value) in fetch_rates(broker, transport).unwrap_or_default() {
+        for (broker, rates) in fetch_rates(brokers.iter().copied(), transport) {
+            for (_, key, value) in rates.or_else(AdminError::default_unless_retriable)? {
                 applied
                     .replaced
                     .push((ConfigResourceArg::Broker(broker.into()), KeyValueArg { key, value }));
@@ -209,46 +213,69 @@ pub(super) fn set(
         .try_for_each(|changes| configs::alter_entities(changes, transport));
     let result = topics_result.and_then(|()| {
         brokers.iter().try_for_each(|broker| {
-            configs::alter_entity(
+            let result = configs::alter_entity(
                 &ConfigResourceArg::Broker((*broker).into()),
                 &RATE_CONFIGS.map(|key| new_setting(key, rate.to_string())),
                 &[],
                 transport,
-            )?;
-            if !applied.brokers.contains(broker) {
+            );
+            let may_be_set = result.as_ref().err().is_none_or(|error| error.may_have_changed);
+            if may_be_set && !applied.brokers.contains(broker) {
                 applied.brokers.push(*broker);
             }
-            Ok(())
+            result
         })
     });
 
     if let Err(error) = result {
         if alone {
-            let _ = applied.revert(transport);
+            // The next attempt would take what remains for earlier settings, and restore it.
+            let _ = with_retries(transport, |transport| applied.revert(transport));
         }
         return Err(error);
     }
     Ok(applied)
 }
 
-/// The rates that are set on a broker, in the form of [`fetch_dynamic_configs`].
+/// The own settings of some resources: resource, name and value.
+type DynamicConfigs = Vec<(String, String, String)>;
+
+/// The rates that are set on each of these brokers.
 fn fetch_rates(
-    broker: BrokerId,
+    brokers: impl Iterator<Item = BrokerId>,
     transport: &mut dyn Transport,
-) -> Result<Vec<(String, String, String)>, AdminError> {
-    let to = DestinationBroker::Broker(broker);
-    fetch_dynamic_configs((configs::BROKER, &[broker.to_string()]), &RATE_CONFIGS, to, transport)
+) -> Vec<(BrokerId, Result<DynamicConfigs, AdminError>)> {
+    let mut requests = Vec::new();
+    for broker in brokers {
+        let request = describe_request((configs::BROKER, &[broker.to_string()]), &RATE_CONFIGS);
+        requests.push((broker, Request::DescribeConfigs(request)));
+    }
+
+    let mut rates = Vec::new();
+    for (broker, result) in transport.send_all(requests, |_| false) {
+        let response = unpack_response!(DescribeConfigs, result.map_err(AdminError::no_response));
+        rates.push((
+            broker,
+            response.map(|response| read_dynamic_configs(&response, &RATE_CONFIGS)),
+        ));
+    }
+    rates
 }
 
-/// The own settings of these resources: resource, name and value.
 fn fetch_dynamic_configs(
-    (kind, names): (i8, &[String]),
+    resources: (i8, &[String]),
     keys: &[&str],
     to: DestinationBroker,
     transport: &mut dyn Transport,
-) -> Result<Vec<(String, String, String)>, AdminError> {
+) -> Result<DynamicConfigs, AdminError> {
+    let response =
+        send_request!(transport, to, DescribeConfigs, describe_request(resources, keys))?;
+    Ok(read_dynamic_configs(&response, keys))
+}
+
+fn describe_request((kind, names): (i8, &[String]), keys: &[&str]) -> DescribeConfigsRequest {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
-    let request = DescribeConfigsRequest::default().with_resources(
+    DescribeConfigsRequest::default().with_resources(
         names
             .iter()
             .map(|name| {
@@ -258,9 +285,10 @@ fn fetch_dynamic_configs(
                 resource.with_configuration_keys(Some(keys.iter().map(|key| text(key)).collect()))
             })
             .collect(),
-    );
-    let response = send_request!(transport, to, DescribeConfigs, request)?;
+    )
+}
 
+fn read_dynamic_configs(response: &DescribeConfigsResponse, keys: &[&str]) -> DynamicConfigs {
     let mut found = Vec::new();
     for result in &response.results {
         // Kafka's `ConfigSource`: 1 is a topic's own, 2 a broker's own.
@@ -271,7 +299,7 @@ fn fetch_dynamic_configs(
             is_requested.then(|| (result.resource_name.to_string(), config.name.to_string(), value))
         }));
     }
-    Ok(found)
+    found
 }
 
 /// The throttles of moves, now or earlier, and the permanent ones.
@@ -280,9 +308,9 @@ pub(super) fn fetch(
 ) -> Result<ConfiguredReplicationThrottles, AdminError> {
     let cluster = fetch_metadata(None, transport)?;
     let mut brokers = Vec::new();
-    for broker in cluster.brokers.iter().map(|broker| BrokerId(broker.node_id.0)) {
-        let rates = fetch_rates(broker, transport)?;
-        brokers.extend((!rates.is_empty()).then_some(broker));
+    let running = cluster.brokers.iter().map(|broker| BrokerId(broker.node_id.0));
+    for (broker, rates) in fetch_rates(running, transport) {
+        brokers.extend((!rates?.is_empty()).then_some(broker));
     }
 
     let (topics, mut permanent) = fetch_throttled_topics(&cluster, transport)?;

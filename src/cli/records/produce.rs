@@ -24,6 +24,7 @@ use kafkarium_command::values::unescape;
 use kafkarium_command::{
     Command, CompressionArg, Entrance, ProduceOrStopCommand, ProduceRecordsCommandArgs,
 };
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_schemas::{KeyOrValue, TopicSchemas};
 use kafkarium_workload::job::{GeneratedRecords, RecordTemplate};
 use std::path::{Path, PathBuf};
@@ -305,9 +306,9 @@ impl ProduceArgs {
         // A mistake in these must not leave a new topic.
         let file = options.input_file().map(input::open).transpose()?;
         let encoders = self.load_schema_encoders(&produce.topic)?;
-        self.cluster.require_topic(&produce.topic, &[], true)?;
+        let transport = self.cluster.require_topic(&produce.topic, &[], true)?;
 
-        let settings = self.fetch_settings(&produce.topic)?;
+        let settings = Self::fetch_settings(&produce.topic, transport);
         produce_warnings::warn_of_options(produce, settings.as_ref());
         if let Some(file) = options.input_file()
             && options.format == ProduceInputFormat::Text
@@ -350,16 +351,18 @@ impl ProduceArgs {
     }
 
     /// The settings of the topic, if they can be read.
-    fn fetch_settings(&self, topic: &str) -> Result<Option<topic_copy::TopicConfigs>, CliError> {
-        let mut transport = self.cluster.open_transport()?;
+    fn fetch_settings(
+        topic: &str,
+        mut transport: TcpTransport,
+    ) -> Option<topic_copy::TopicConfigs> {
         // While ZooKeeper is down, the request would block a thread of the broker.
         if transport.may_use_zookeeper() {
-            return Ok(None);
+            return None;
         }
 
         // A producer need not have the right to read settings.
         let settings = topic_copy::fetch_topic_configs(&[topic.to_owned()], &mut transport);
-        Ok(settings.unwrap_or_default().remove(topic))
+        settings.unwrap_or_default().remove(topic)
     }
 
     /// The encoders for records with schemas.

@@ -17,6 +17,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
 use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
+use kafkarium_admin::retry::send_read;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::Entrance;
@@ -24,6 +25,7 @@ use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::cluster_identity::ClusterIdentity;
 use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::connection_pool::ConnectionPool;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -384,6 +386,7 @@ impl ConnectionArgs {
         let config = ConnectionConfig {
             on_stall: Some(progress::print_wait),
             identity: self.identity(),
+            pool: ConnectionPool::start(),
             ..config
         };
         settings.warnings().iter().for_each(|note| output::print_notice(note));
@@ -411,9 +414,9 @@ impl ConnectionArgs {
     /// code.
     pub(crate) fn connect(&self) -> Result<TcpTransport, CliError> {
         let mut transport = self.open_transport()?;
-        let response = transport
-            .send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false));
-        response.map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
+        transport
+            .connect()
+            .map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
         Ok(transport)
     }
 
@@ -493,21 +496,21 @@ impl ConnectionArgs {
     }
 
     /// Fails unless the cluster answers and has the topic with these partitions. With `create`, a
-    /// cluster that makes topics by itself does so, and a message says it.
+    /// cluster that makes topics by itself does so, and a message says it. Returns the transport
+    /// for further requests.
     pub(crate) fn require_topic(
         &self,
         topic: &str,
         partitions: &[i32],
         create: bool,
-    ) -> Result<(), CliError> {
+    ) -> Result<TcpTransport, CliError> {
         let mut transport = self.open_transport()?;
         let mut is_creating = false;
         loop {
             let request =
                 ClientMetadataCache::build_request(Some(&[topic.to_owned()]), is_creating);
-            let response = transport
-                .send(DestinationBroker::Any, request)
-                .map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
+            let response = send_read(&mut transport, DestinationBroker::Any, request)
+                .map_err(|error| self.unreachable_error(&transport, &error.reason))?;
             let Response::Metadata(response) = response else {
                 return Err(CliError::failed("the response to Metadata has an unexpected type"));
             };
@@ -526,10 +529,11 @@ impl ConnectionArgs {
                         Some(number) => Err(CliError::failed(name_hints::unknown_partition(
                             topic, *number, count,
                         ))),
-                        None => Ok(()),
+                        None => Ok(transport),
                     };
                 }
                 ErrorCode::UnknownTopicOrPartition if create && !is_creating => {
+                    transport.release_connections();
                     self.warn_if_misspelt(UsedName::Topic(topic));
                     is_creating = true;
                 }
@@ -539,6 +543,7 @@ impl ConnectionArgs {
                 ErrorCode::UnknownTopicOrPartition => {
                     let failure = CliError::failed(format!("there is no topic {topic}"))
                         .with_code(Some(ErrorCode::UnknownTopicOrPartition));
+                    transport.release_connections();
                     return Err(self.explain_names(failure, &[UsedName::Topic(topic)]));
                 }
                 error => {
@@ -551,8 +556,8 @@ impl ConnectionArgs {
 
     /// Fails unless the cluster supports this read-only request.
     pub(crate) fn check_request_supported(&self, request: Request) -> Result<(), CliError> {
-        let response = self.open_transport()?.send(DestinationBroker::Any, request);
-        response.map(drop).map_err(CliError::failed)
+        let response = send_read(&mut self.open_transport()?, DestinationBroker::Any, request);
+        response.map(drop).map_err(|error| CliError::failed(error.reason))
     }
 
     /// The error for a cluster that cannot be reached.

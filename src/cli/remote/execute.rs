@@ -93,6 +93,8 @@ impl ConnectionArgs {
     /// Sends the admin requests of a command, and waits for the moves that it has started.
     fn send_requests(&self, command: &Command, printer: ReplyPrinter) -> CliResult {
         let mut transport = self.connect()?;
+        // The lookups of roles and names have clients of their own.
+        transport.release_connections();
         let command = &attached::resolve_roles(self, command)?;
         if command.deletes_data() {
             self.print_cluster();
@@ -109,10 +111,12 @@ impl ConnectionArgs {
             ),
         };
         let names = name_hints::names_in(command);
+        transport.release_connections();
         let failure = printer.print(reply).err().map(|error| self.explain_names(error, &names));
 
         let Some(reassigner) = reassigner else {
             if failure.is_none()
+                && !command.is_read_only()
                 && command.reassign_options().is_none()
                 && !matches!(command, Command::Reassign(_))
             {

@@ -32,7 +32,10 @@ impl ReplyPrinter {
                 output::print_json(&reply)?
             }
             _ if !reply.ok => {
-                output::print_text(&reply.partial_text)?;
+                match self.format {
+                    OutputFormat::Json if reply.data.is_array() => output::print_json(&reply.data)?,
+                    _ => output::print_text(&reply.partial_text)?,
+                }
                 let line_break = if reply.hint.is_empty() { "" } else { "\n" };
                 let reason = format!("{}{line_break}{}", reply.text, reply.hint);
                 return Err(CliError::new(status, reason).with_code(reply.error_code));

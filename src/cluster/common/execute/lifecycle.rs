@@ -7,10 +7,11 @@ use super::{
     CommandResult, brokers_json, format_nodes, format_nodes_are,
 };
 use kafka_protocol::messages::UnregisterBrokerRequest;
-use kafkarium_client::DestinationBroker;
+use kafkarium_admin::retry::send_idempotent_change;
 use kafkarium_command::{BrokerCommand, BrokerSelector, Command, Reply};
 use kafkarium_faults::Fault;
 use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::BrokerState;
 use serde::{Deserialize, Serialize};
@@ -223,13 +224,16 @@ fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(),
     host.stop_broker(id, BrokerStopMode::Stop);
     let request =
         UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
-    let result = host
-        .new_transport()?
-        .send(DestinationBroker::Any, Request::UnregisterBroker(request))
-        .map_err(|error| CommandError::Failed(error.into()))?;
+    let mut transport = host.new_transport()?;
+    let (result, may_have_changed) =
+        send_idempotent_change(&mut *transport, &Request::UnregisterBroker(request))
+            .map_err(|error| CommandError::Failed(error.into_message(&*transport)))?;
+    drop(transport);
 
+    let is_done =
+        |code| code == 0 || (may_have_changed && code == ErrorCode::BrokerIdNotRegistered.code());
     match result {
-        Response::UnregisterBroker(response) if response.error_code == 0 => {
+        Response::UnregisterBroker(response) if is_done(response.error_code) => {
             // The next broker that is added gets the same id.
             remove_faults(host, |fault| fault.brokers().contains(&id))?;
             Ok(host.remove_broker(id)?)

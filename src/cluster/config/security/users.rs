@@ -7,6 +7,7 @@ use super::files;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::CreateAclsRequest;
+use kafkarium_admin::retry::{send_idempotent_change, send_read};
 use kafkarium_admin::{Transport, acls};
 use kafkarium_base::acl::{
     Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
@@ -134,7 +135,7 @@ pub fn provision_users(
     let request =
         Request::DescribeAcls(acls::build_describe_request(&AclResourceFilter::default(), None));
     let response =
-        transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+        send_read(transport, DestinationBroker::Any, request).map_err(|error| error.reason)?;
     let Response::DescribeAcls(described) = response else {
         return Err("the answer to DescribeAcls is of another kind".to_owned());
     };
@@ -159,8 +160,8 @@ pub fn provision_users(
     if !rights.is_empty() {
         // The rights come first, because a user that logs in without them would be refused.
         let request = Request::CreateAcls(CreateAclsRequest::default().with_creations(rights));
-        let response =
-            transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+        let (response, _) = send_idempotent_change(transport, &request)
+            .map_err(|error| error.into_message(transport))?;
         let Response::CreateAcls(response) = response else {
             return Err("the answer to CreateAcls is of another kind".to_owned());
         };

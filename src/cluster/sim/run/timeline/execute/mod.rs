@@ -8,6 +8,8 @@
 
 mod clients;
 #[cfg(test)]
+mod failover_tests;
+#[cfg(test)]
 mod failure_tests;
 mod host;
 mod query;
@@ -26,7 +28,7 @@ use query::{awaits_coordinator, find_coordinator};
 
 use crate::run::timeline::SimTimeline;
 use crate::world::{SimProcessState, World, wall_time};
-use kafkarium_admin::Transport;
+use kafkarium_admin::{TopicLookup, Transport};
 use kafkarium_base::time::Instant;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::predicate::ClusterPredicateValueSource;
@@ -44,6 +46,8 @@ const COMMAND_TIMEOUT_MS: u64 = 20_000;
 const REQUEST_TIMEOUT_MS: u64 = 10_000;
 /// The same for requests whose response is optional.
 const SHORT_TIMEOUT_MS: u64 = 500;
+/// How long a connection to a suspended broker is attempted, in virtual milliseconds.
+const CONNECT_TIMEOUT_MS: u64 = 1_000;
 /// How long a command waits for an election, in virtual milliseconds.
 const ELECTION_TIMEOUT_MS: u64 = 10_000;
 
@@ -269,6 +273,10 @@ pub(super) fn find_current_broker(timeline: &SimTimeline, topic: &str) -> Option
     Some(BrokerId(source.node_id.0))
 }
 
+fn is_suspended(world: &World, broker: BrokerId) -> bool {
+    world.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Suspended)
+}
+
 /// Sends requests to simulated brokers, and advances time until they have responded.
 struct SimTransport<'a> {
     timeline: &'a mut SimTimeline,
@@ -303,16 +311,17 @@ impl SimTransport<'_> {
                 broker
             }
             DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
-                return Err(ClientRequestError::connection_failed(format!(
+                return Err(ClientRequestError::no_such_broker(format!(
                     "there is no broker {broker}"
                 )));
             }
             DestinationBroker::Any if running.is_empty() => {
-                return Err(ClientRequestError::connection_failed("no broker runs"));
+                return Err(ClientRequestError::no_such_broker("no broker runs"));
             }
             DestinationBroker::Any => running[self.next % running.len()],
         };
 
+        let may_have_arrived = world.nodes[&broker].power != SimProcessState::Off;
         let request_id = self.timeline.run_mut().world.send_admin_request(broker, request);
         let end = self.timeline.now().plus_millis(timeout_ms);
         loop {
@@ -320,9 +329,11 @@ impl SimTransport<'_> {
                 Some(Some(response)) => return Ok(response),
                 Some(None) => {
                     self.next += 1;
-                    return Err(ClientRequestError::connection_failed(format!(
-                        "broker {broker} closed the connection"
-                    )));
+                    let reason = format!("broker {broker} closed the connection");
+                    return Err(ClientRequestError {
+                        may_have_arrived,
+                        ..ClientRequestError::connection_failed(reason)
+                    });
                 }
                 None => {}
             }
@@ -348,7 +359,27 @@ impl Transport for SimTransport<'_> {
         to: DestinationBroker,
         request: Request,
     ) -> Result<Response, ClientRequestError> {
+        // A suspended broker does not answer ApiVersions, so a client never sends it the request.
+        if let DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) = to
+            && !advance_until(self.timeline, CONNECT_TIMEOUT_MS, |world| {
+                !is_suspended(world, broker)
+            })
+        {
+            let error =
+                ClientRequestError::connection_failed(format!("broker {broker} does not answer"));
+            return Err(ClientRequestError { may_have_arrived: false, ..error });
+        }
         self.send_with_timeout(to, request, REQUEST_TIMEOUT_MS)
+    }
+
+    fn look_up_topic(&mut self, name: &str) -> TopicLookup {
+        match newest_image(self.timeline.world()).map(|image| image.topic_by_name(name)) {
+            Some(Some(topic)) => {
+                TopicLookup::Present { id: topic.id, partition_count: topic.partitions.len() }
+            }
+            Some(None) => TopicLookup::Absent,
+            None => TopicLookup::Unknown,
+        }
     }
 
     fn send_best_effort(
