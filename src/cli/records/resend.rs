@@ -89,6 +89,7 @@ impl DeadLetterResendArgs {
 
         if !self.dry_run {
             self.cluster.check_writable()?;
+            output::print_warnings(self.cluster.settings()?.partitioner_warning());
         }
         let topics = topic_copy::describe_cluster(&mut self.cluster.connect()?)
             .map_err(CliError::failed)?

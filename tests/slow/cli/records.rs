@@ -209,3 +209,18 @@ fn a_closed_output_hides_no_unfinished_work() {
     });
     assert_eq!(resent, sent);
 }
+
+#[test]
+fn a_write_warns_of_a_partitioner_that_places_keys_elsewhere() {
+    let shell = Shell::new();
+    for (setting, line, warns) in [
+        ("partitioner=consistent_random", "produce t --key a --tombstone", true),
+        ("partitioner.class=shop.ByRegion", "produce t --key a --value b", true),
+        ("partitioner=murmur2_random", "produce t --key a --tombstone", false),
+        ("partitioner=consistent_random", "consume t", false),
+    ] {
+        std::fs::write(shell.0.folder().join("client.conf"), setting).expect("a file");
+        let line = format!("{line} -b {} --command-config client.conf", shell.0.bootstrap());
+        assert_eq!(shell.run(&line, "").messages.contains("murmur2"), warns, "{setting}: {line}");
+    }
+}

@@ -121,6 +121,7 @@ impl SqlArgs {
         let sql = self.read_statements()?;
         if self.follow || may_write(&sql) {
             self.cluster.choose_for_change()?;
+            output::print_warnings(self.cluster.settings()?.partitioner_warning());
         }
 
         let monitor = Arc::new(SqlQueryProgressHandle::new(
@@ -193,7 +194,7 @@ impl SqlArgs {
             format!("{group}: {} records read, {} written", progress.read, progress.written)
         };
         let mut on_progress = |progress: StreamQueryProgress, error: Option<&str>| {
-            output::print_warnings(&monitor.take_gaps());
+            output::print_warnings(monitor.take_gaps());
             if let Some(reason) = error {
                 output::print_notice(&format!(
                     "{group}: {reason}; beginning again from what is committed."
