@@ -190,10 +190,10 @@ fn a_mistake_works_or_names_a_command_that_does() {
 }
 
 /// The tests that need the default port take turns.
-static DEFAULT_PORT: Mutex<()> = Mutex::new(());
+pub(super) static DEFAULT_PORT: Mutex<()> = Mutex::new(());
 
 /// Binds the default port, without listening on it. `None` if another program has it.
-fn reserve_default_port() -> Option<Vec<TcpSocket>> {
+pub(super) fn reserve_default_port() -> Option<Vec<TcpSocket>> {
     let mut reserved = Vec::new();
     for (socket, address) in
         [(TcpSocket::new_v4(), "127.0.0.1:9092"), (TcpSocket::new_v6(), "[::1]:9092")]

@@ -9,6 +9,7 @@ mod live_lessons;
 mod mistakes;
 mod node_command;
 mod node_command_exits;
+mod other_cluster;
 mod reads;
 mod records;
 mod stories;
