@@ -94,6 +94,11 @@ impl BackgroundConsumerTask {
         !self.task.is_finished() && !self.control.borrow().should_leave
     }
 
+    /// Whether it was stopped, and has not left its group yet.
+    pub(super) fn is_leaving(&self) -> bool {
+        !self.task.is_finished() && self.control.borrow().should_leave
+    }
+
     pub(crate) fn leave(&self) {
         self.control
             .send_modify(|control| (control.should_leave, control.is_paused) = (true, false));

@@ -39,9 +39,15 @@ use load::LoadProducerTask;
 use reassigner::ReassignerTask;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::{Duration, Instant};
 use tail::TailReader;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
+
+/// How long the stop of a cluster waits for the demo's members to leave their group.
+const LEAVE_TIMEOUT: Duration = Duration::from_millis(300);
+/// How often it checks them meanwhile.
+const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Consistent after every operation, even if a thread panicked.
@@ -130,9 +136,8 @@ impl WorkloadTasks {
         self.shared.schemas()
     }
 
-    /// Clients on a runtime, for a cluster with this access and this
-    /// `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
-    /// yet.
+    /// Clients on a runtime, for a cluster with this access. The demo's members get a session
+    /// timeout of at least `min_session_timeout_ms`. Nothing runs yet.
     pub fn with_config(
         runtime: Handle,
         config: ConnectionConfig,
@@ -240,6 +245,23 @@ impl WorkloadTasks {
                 .for_each(BackgroundConsumerTask::leave);
         }
         names
+    }
+
+    /// Stops the demo, and waits a moment for its members to leave their group. Otherwise the first
+    /// rebalance after the next start would wait for them.
+    pub fn stop_demo_and_wait(&self) {
+        if self.stop_load(Some(DEMO)).is_empty() {
+            return;
+        }
+
+        let is_leaving = || {
+            let consumers = lock_ignoring_poison(&self.shared.consumers);
+            consumers.values().any(BackgroundConsumerTask::is_leaving)
+        };
+        let started = Instant::now();
+        while is_leaving() && started.elapsed() < LEAVE_TIMEOUT {
+            std::thread::sleep(LEAVE_POLL_INTERVAL);
+        }
     }
 
     /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no

@@ -204,9 +204,8 @@ impl LoadTaskRunner {
     /// Returns the topics without those that another client has created first; `None` if the
     /// cluster is not ready.
     async fn create_demo_topics(&self, topics: &[String]) -> Option<Vec<String>> {
-        let Response::CreateTopics(response) =
-            self.send_request(demo::create_topics_request()).await?
-        else {
+        let request = self.build_demo_topics_request(topics).await?;
+        let Response::CreateTopics(response) = self.send_request(request).await? else {
             return None;
         };
 
@@ -224,6 +223,24 @@ impl LoadTaskRunner {
             own.extend(is_own.then(|| topic.name.to_string()));
         }
         Some(own)
+    }
+
+    /// Asks for the brokers and the default replication factor, which decide the demo's replicas.
+    async fn build_demo_topics_request(&self, topics: &[String]) -> Option<Request> {
+        let validated = self.send_request(demo::validate_topics_request()).await?;
+        let Response::CreateTopics(validated) = validated else { return None };
+        let mut replication_factor = None;
+        for topic in &validated.topics {
+            match ErrorCode::from_code(topic.error_code) {
+                ErrorCode::None => replication_factor = topic.replication_factor.try_into().ok(),
+                ErrorCode::TopicAlreadyExists => {}
+                _ => return None,
+            }
+        }
+
+        let request = ClientMetadataCache::build_request(Some(topics), false);
+        let Response::Metadata(metadata) = self.send_request(request).await? else { return None };
+        Some(demo::create_topics_request(&metadata.brokers, replication_factor))
     }
 
     async fn send_request(&self, request: Request) -> Option<Response> {

@@ -1,6 +1,7 @@
-//! The demo workload beside the topics and groups of a user.
+//! The demo workload beside the topics and groups of a user or of an earlier version, and in a
+//! failover.
 
-use crate::support::{ServerProcess, eventually};
+use crate::support::{ServerProcess, assert_contains, eventually};
 
 /// Waits until the demo has written so many further records to `clicks-0`.
 fn await_clicks(server: &ServerProcess, count: usize) {
@@ -42,4 +43,36 @@ fn a_topic_that_replaces_one_of_the_running_demo_gets_no_record() {
     server.ctl("topic create orders --partitions 6");
     await_clicks(&server, 30);
     assert_eq!(server.ctl("consume orders"), "no records");
+}
+
+#[test]
+fn a_topic_of_an_earlier_demo_is_used_and_keeps_its_retention() {
+    let server = ServerProcess::start_on(1, &[], |_| ());
+    server.ctl("topic create clicks --partitions 4");
+    server.ctl("topic alter clicks --set retention.bytes=50331648 --set segment.bytes=16777216");
+
+    assert_contains(&server.ctl("demo"), "writes orders, payments and clicks");
+    await_clicks(&server, 10);
+    assert_contains(&server.ctl("topic describe clicks"), "50331648");
+    assert_contains(&server.ctl("topic describe orders"), "3600000");
+}
+
+#[test]
+fn the_members_of_the_demo_outlast_a_slow_failover() {
+    let server = ServerProcess::start(&["--set=broker.session.timeout.ms=5000"]);
+    server.ctl("demo");
+    server.ctl("wait members orders-app = 2 --within 60s");
+    await_clicks(&server, 30);
+
+    // At least one of them is a follower of the coordinator, so commits wait for it.
+    for id in [1, 2] {
+        server.ctl(&format!("kill {id}"));
+        server.ctl("wait under-replicated > 0 --within 60s");
+        await_clicks(&server, 10);
+        server.ctl(&format!("start {id}"));
+        server.ctl("wait under-replicated = 0 --within 60s");
+    }
+    let events = server.events();
+    let mut rebalances = events.lines().filter(|line| line.contains("group_rebalancing"));
+    assert_eq!(rebalances.find(|line| line.contains("was silent")), None);
 }

@@ -1,6 +1,6 @@
 //! `demo`: starts the demo workload with the topics and the group that no other application has.
 //!
-//! Not here: its records and consumers (`workload/demo.rs`).
+//! Not here: its records and consumers (`workload/demo/mod.rs`).
 
 use super::ClusterCommandHost;
 use kafkarium_admin::groups::offsets::fetch_committed_offsets;

@@ -2,17 +2,23 @@
 //! order per key has a meaning; and the members of the group that reads them.
 //!
 //! Invariants: record n is the same in every run. All records of a customer are in one partition of
-//! a topic. Topics keep at most 64 MiB per partition, and in a simulated cluster only their last 90
+//! a topic. Topics keep at most 5 MB per partition, and in a simulated cluster only their last 90
 //! seconds.
 //!
 //! Not here: when records are written (`load`).
 
+mod placement;
+
 use crate::any_consumer::AnyConsumer;
 use bytes::Bytes;
-use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::{CreateTopicsRequest, DescribeConfigsRequest};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::prng::Prng;
 use kafkarium_client::consumer::{ConsumerOptions, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
@@ -32,10 +38,16 @@ const SHARES: [(&str, u64); 3] = [("clicks", 11), ("orders", 6), ("payments", 3)
 const CUSTOMERS: u64 = 240;
 const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
 const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout"];
-/// The settings of its topics: 48 MiB before the active segment, and 16 MiB in it. Every version
-/// has set the same, so they also identify the topics.
-const TOPIC_CONFIGS: [(&str, u64); 2] =
+/// The settings of its topics on a live cluster. With 14 partitions and three replicas they keep at
+/// most 210 MB of records, which leaves room for the databases' overhead within 500 MB. The values
+/// also identify the topics, so they are none that users commonly choose.
+const LIVE_TOPIC_CONFIGS: [(&str, u64); 2] =
+    [("retention.bytes", 3_600_000), ("segment.bytes", 1_400_000)];
+/// The same in a simulated cluster, and in the data folders of earlier versions.
+const LARGE_TOPIC_CONFIGS: [(&str, u64); 2] =
     [("retention.bytes", 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
+/// All settings by which its topics are recognised.
+const KNOWN_TOPIC_CONFIGS: [[(&str, u64); 2]; 2] = [LIVE_TOPIC_CONFIGS, LARGE_TOPIC_CONFIGS];
 /// Kafka's `ConfigResource.Type.TOPIC`.
 const TOPIC_RESOURCE: i8 = 2;
 /// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about
@@ -50,8 +62,10 @@ pub const FALLBACK_GROUP: &str = "kafkarium-demo";
 /// How many members it has.
 pub const CONSUMER_COUNT: usize = 2;
 
-/// The session timeout of its members, in milliseconds; longer if the brokers require it.
+/// The shortest session timeout of its members, in milliseconds.
 pub const SESSION_TIMEOUT_MS: u32 = 3_000;
+/// A session lasts this many times as long as the cluster needs to detect a dead broker.
+const SESSION_FAILOVER_FACTOR: u64 = 3;
 /// Between two heartbeats, in milliseconds: how soon a member detects a rebalance.
 const HEARTBEAT_INTERVAL_MS: u32 = 300;
 /// How long the others wait for a member that does not join again, in milliseconds.
@@ -73,8 +87,10 @@ pub fn is_own_topic(
     has_config: impl Fn(&str, &str) -> bool,
     read_records: impl FnOnce() -> Vec<DisplayRecord>,
 ) -> bool {
-    let matching =
-        TOPIC_CONFIGS.iter().filter(|(name, value)| has_config(name, &value.to_string())).count();
+    let count_matching = |configs: &[(&str, u64); 2]| {
+        configs.iter().filter(|(name, value)| has_config(name, &value.to_string())).count()
+    };
+    let matching = KNOWN_TOPIC_CONFIGS.iter().map(count_matching).max().unwrap_or(0);
     // Earlier versions also wrote into the topics of users, so records alone prove nothing.
     if matching == 0 {
         return false;
@@ -89,7 +105,7 @@ pub fn is_own_topic(
 
     let records = read_records();
     if records.is_empty() {
-        matching == TOPIC_CONFIGS.len()
+        matching == LIVE_TOPIC_CONFIGS.len()
     } else {
         records.iter().any(is_own_record)
     }
@@ -98,6 +114,16 @@ pub fn is_own_topic(
 /// The name of reader `number`, from 1: what `consume pause` calls it.
 pub fn consumer_name(number: usize) -> String {
     format!("{GROUP}-{number}")
+}
+
+/// The session timeout with which its members outlast a failover, in milliseconds. A commit waits
+/// until the dead broker is fenced, perhaps by a new controller, and heartbeats wait behind it.
+pub fn session_timeout_ms(cluster: &ClusterConfig) -> u64 {
+    let detection_ms = cluster.quorum_fetch_timeout_ms + cluster.broker_session_timeout_ms;
+    (SESSION_FAILOVER_FACTOR * detection_ms)
+        .max(SESSION_TIMEOUT_MS.into())
+        .max(cluster.group_min_session_timeout_ms)
+        .min(cluster.group_max_session_timeout_ms)
 }
 
 /// One of its readers. `is_new`: the topics are made for this load, and read from the first record
@@ -118,20 +144,43 @@ pub fn new_consumer(scope: &DemoScope, session_timeout_ms: u32, is_new: bool) ->
     )))
 }
 
-/// The request that creates the topics. Existing ones stay as they are.
-pub fn create_topics_request() -> Request {
-    create_topics_with_configs(&[])
+/// The request that creates nothing, and returns the replication factor that new topics would get.
+pub fn validate_topics_request() -> Request {
+    Request::CreateTopics(create_topics_with_configs(&LIVE_TOPIC_CONFIGS).with_validate_only(true))
 }
 
-/// The same for a simulated cluster, with a short retention.
+/// The request that creates the topics on a live cluster, so that the other brokers share the
+/// partitions of one that fails. Existing topics stay as they are. The controller places the
+/// replicas if the replication factor is unknown, or more than these brokers.
+pub fn create_topics_request(
+    brokers: &[MetadataResponseBroker],
+    replication_factor: Option<usize>,
+) -> Request {
+    let mut request = create_topics_with_configs(&LIVE_TOPIC_CONFIGS);
+    let Some(factor) = replication_factor.filter(|factor| (1..=brokers.len()).contains(factor))
+    else {
+        return Request::CreateTopics(request);
+    };
+
+    let mut placements = placement::place_replicas(brokers, factor);
+    for topic in &mut request.topics {
+        for (partition, replicas) in (0..topic.num_partitions).zip(&mut placements) {
+            let assignment = CreatableReplicaAssignment::default().with_partition_index(partition);
+            topic.assignments.push(assignment.with_broker_ids(replicas));
+        }
+        // Kafka refuses a number beside an assignment.
+        topic.num_partitions = -1;
+    }
+    Request::CreateTopics(request)
+}
+
+/// The request that creates the topics on a simulated cluster, with a short retention.
 pub fn create_sim_topics_request() -> Request {
-    create_topics_with_configs(&[
-        ("retention.ms", SIM_RETENTION_MS),
-        ("segment.ms", SIM_SEGMENT_MS),
-    ])
+    let by_time = [("retention.ms", SIM_RETENTION_MS), ("segment.ms", SIM_SEGMENT_MS)];
+    Request::CreateTopics(create_topics_with_configs(&[LARGE_TOPIC_CONFIGS, by_time].concat()))
 }
 
-fn create_topics_with_configs(extra: &[(&'static str, u64)]) -> Request {
+fn create_topics_with_configs(configs: &[(&'static str, u64)]) -> CreateTopicsRequest {
     let config = |(name, value): &(&'static str, u64)| {
         CreatableTopicConfig::default()
             .with_name(StrBytes::from_static_str(name))
@@ -142,13 +191,11 @@ fn create_topics_with_configs(extra: &[(&'static str, u64)]) -> Request {
             .with_name(to_topic_name(name))
             .with_num_partitions(*partitions)
             .with_replication_factor(-1)
-            .with_configs(TOPIC_CONFIGS.iter().chain(extra).map(config).collect())
+            .with_configs(configs.iter().map(config).collect())
     };
 
     let topics = TOPICS.iter().map(topic).collect();
-    Request::CreateTopics(
-        CreateTopicsRequest::default().with_timeout_ms(10_000).with_topics(topics),
-    )
+    CreateTopicsRequest::default().with_timeout_ms(10_000).with_topics(topics)
 }
 
 /// The request for [`has_own_config`].
@@ -169,7 +216,7 @@ pub fn has_own_config(response: &Response) -> Option<bool> {
     let mut numbers = configs
         .iter()
         .filter_map(|config| Some((config.name.as_str(), config.value.as_ref()?.parse().ok()?)));
-    Some(numbers.any(|config| TOPIC_CONFIGS.contains(&config)))
+    Some(numbers.any(|config| KNOWN_TOPIC_CONFIGS.as_flattened().contains(&config)))
 }
 
 /// Record `number`, from 1: a click, an order or a payment, with its customer as the key. The
