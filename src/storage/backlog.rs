@@ -5,6 +5,9 @@
 //! (`load_meter.rs`). Under peak load full segments wait until its end, or until the journal is
 //! full. Meanwhile they are synced one at a time, and clients wait if that falls behind.
 //!
+//! Under a light load the current segment is synced each second, and flushed only after half a
+//! minute: a commit of the database writes hundreds of kilobytes, however few records it has.
+//!
 //! Segments whose batches are mostly deleted are flushed at once, because that costs little and
 //! frees their files: overwriting a file takes less than half the time of filling a new one. In a
 //! long load synced segments leave the page cache, whose memory the next ones reuse.
@@ -19,7 +22,9 @@ use crate::files::DataFile;
 use crate::full_segment::{
     JournalFlushBatch, JournalSegmentOpsSource, SealedJournalSegment, op_batch_size,
 };
-use crate::journal::{GROWTH_BYTES, JournalEncoder, JournalSegment, JournalSegmentFile};
+use crate::journal::{
+    GROWTH_BYTES, JournalEncoder, JournalSegment, JournalSegmentFile, SyncedJournalPosition,
+};
 use crate::load_meter::{ClientLoadLevel, LOAD_WINDOW, StorageLoadMeter};
 use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
@@ -33,9 +38,12 @@ use std::time::{Duration, Instant};
 
 /// Small spare files that a broker keeps for reuse without a load.
 const SPARE_SEGMENTS: usize = 3;
-/// Writes that are already synced in the journal wait this many times longer for their flush,
-/// because nothing depends on it and an idle broker should do no work.
+/// Writes that are synced in the journal wait this many times longer for their flush, because their
+/// durability does not depend on it.
 const SYNCED_FLUSH_FACTOR: u32 = 30;
+/// A load is light while less than a segment divided by this waits for a flush. With the default
+/// size, the broker's thread then still writes to the journal itself, and a stop flushes it all.
+const LIGHT_LOAD_DIVISOR: u64 = 6;
 /// Spare files can use the free bytes of the disk, which all brokers share, divided by this.
 const SPARE_DISK_DIVISOR: u64 = 16;
 /// The number of waiting segments that stay open for readers. A reader opens others itself.
@@ -59,10 +67,12 @@ pub(crate) enum FsyncScope {
 pub(crate) enum FlushThreadTask {
     /// Write to the database.
     Flush(JournalFlushBatch),
-    /// Sync a full segment.
+    /// Sync a segment.
     Sync {
         /// The number of its first write.
         first_op: WriteSeq,
+        /// The end of its writes so far.
+        end: SyncedJournalPosition,
         file: Arc<JournalSegmentFile>,
         /// Whether it leaves the page cache afterwards.
         evicts: bool,
@@ -92,6 +102,8 @@ pub(crate) struct WriteAheadJournal {
     ops: Vec<StorageOp>,
     bytes: u64,
     first_write_at: Option<Instant>,
+    /// When the current segment got the oldest write for which no sync has begun.
+    first_unsynced_at: Option<Instant>,
     /// Full segments, oldest first.
     full_segments: VecDeque<SealedJournalSegment>,
     full_bytes: u64,
@@ -137,6 +149,7 @@ impl WriteAheadJournal {
             ops: Vec::new(),
             bytes: 0,
             first_write_at: None,
+            first_unsynced_at: None,
             full_bytes: full_segments.iter().map(|waiting| waiting.bytes).sum(),
             synced_count: full_segments
                 .iter()
@@ -203,12 +216,13 @@ impl WriteAheadJournal {
         shared.journaled_bytes.fetch_add(bytes, Ordering::SeqCst);
         shared.journaled_op.store(self.last_op, Ordering::Release);
 
+        self.first_unsynced_at.get_or_insert(now);
         self.sync(sync, shared)?;
         self.first_write_at.get_or_insert(now);
         Ok(())
     }
 
-    /// Whether no unsynced write waits for a flush: the next one makes the flush due earlier.
+    /// Whether no unsynced write waits for a flush: the next one makes a task due earlier.
     pub(crate) fn is_empty_or_synced(&self) -> bool {
         self.is_empty() || self.is_synced()
     }
@@ -239,6 +253,7 @@ impl WriteAheadJournal {
         };
         // The write that requires the sync is here.
         self.current.sync()?;
+        self.first_unsynced_at = None;
         for segment in lock_unpoisoned(&shared.flushing).iter_mut() {
             sync(segment)?;
         }
@@ -336,14 +351,7 @@ impl WriteAheadJournal {
         };
         let sync = match load {
             ClientLoadLevel::Idle => {
-                // The space of deleted records is free only after their flush.
-                let can_wait =
-                    flush.is_none() && self.is_synced() && !shared.start_offsets.has_deletions();
-                let factor = if can_wait { SYNCED_FLUSH_FACTOR } else { 1 };
-                return flush.or(Some((
-                    since + options.flush_interval * factor,
-                    FlushThreadTaskKind::Flush,
-                )));
+                return flush.or_else(|| Some(self.next_idle_task(since, options, shared)));
             }
             // A flush usually comes first, and makes the sync unnecessary.
             ClientLoadLevel::Busy(_) => {
@@ -358,6 +366,28 @@ impl WriteAheadJournal {
             .chain(flush)
             .chain([(now + LOAD_WINDOW, FlushThreadTaskKind::Nothing)]);
         tasks.min_by_key(|(at, _)| now.max(*at))
+    }
+
+    /// The next flush or sync of a broker that is not busy, and whose oldest unflushed write is
+    /// from `since`.
+    fn next_idle_task(
+        &self,
+        since: Instant,
+        options: &StoreOptions,
+        shared: &DiskStoreShared,
+    ) -> (Instant, FlushThreadTaskKind) {
+        let is_light = self.unflushed_bytes() < options.flush_bytes / LIGHT_LOAD_DIVISOR;
+        // The space of deleted records is free only after their flush.
+        if shared.start_offsets.has_deletions() || !(is_light || self.is_synced()) {
+            return (since + options.flush_interval, FlushThreadTaskKind::Flush);
+        }
+
+        let flush_at = since + options.flush_interval * SYNCED_FLUSH_FACTOR;
+        // The last tenth of the interval is for the sync itself.
+        match self.unsynced_since().map(|since| since + options.flush_interval * 9 / 10) {
+            Some(sync_at) if sync_at < flush_at => (sync_at, FlushThreadTaskKind::Sync),
+            _ => (flush_at, FlushThreadTaskKind::Flush),
+        }
     }
 
     /// Whether most batches of a waiting segment are deleted. The oldest segment is at 0.
@@ -389,18 +419,17 @@ impl WriteAheadJournal {
                 Ok(self.take_next_flush(options, shared)?.map(FlushThreadTask::Flush))
             }
             FlushThreadTaskKind::Sync => {
-                if self.first_unsynced_segment().is_none() {
-                    // Clients read much and write little.
-                    self.rotate(options, shared)?;
-                }
-
-                let evicts = self.full_bytes > options.cached_bytes;
-                Ok(self.first_unsynced_segment().map(|SealedJournalSegment { segment, .. }| {
-                    FlushThreadTask::Sync {
-                        first_op: segment.first_op_number(),
-                        file: Arc::clone(segment.file()),
-                        evicts,
-                    }
+                let (segment, evicts) = match self.full_segments.get(self.synced_count) {
+                    Some(full) => (&full.segment, self.full_bytes > options.cached_bytes),
+                    None if self.first_unsynced_at.take().is_some() => (&self.current, false),
+                    None => return Ok(None),
+                };
+                let file = Arc::clone(segment.file());
+                Ok(Some(FlushThreadTask::Sync {
+                    first_op: segment.first_op_number(),
+                    end: segment.end_position(),
+                    file,
+                    evicts,
                 }))
             }
             FlushThreadTaskKind::Remove => {
@@ -414,10 +443,10 @@ impl WriteAheadJournal {
         }
     }
 
-    /// When the oldest segment with unsynced writes got its first one.
+    /// The time of the oldest unsynced write. For a full segment, it is that of its first write.
     fn unsynced_since(&self) -> Option<Instant> {
-        let current = if self.current.is_synced() { None } else { self.first_write_at };
-        self.first_unsynced_segment().map(|waiting| waiting.first_write_at).or(current)
+        let full = self.first_unsynced_segment().map(|waiting| waiting.first_write_at);
+        full.or(self.first_unsynced_at)
     }
 
     /// The oldest full segment that is not known to be synced.
@@ -442,16 +471,22 @@ impl WriteAheadJournal {
         }
     }
 
-    /// The full segment that begins with a write is synced, and so is everything before it.
-    pub(crate) fn mark_synced_through(&mut self, first_op: WriteSeq, shared: &DiskStoreShared) {
-        let Ok(at) = self
+    /// The segment that begins with a write is synced up to `end`, and so is everything before it.
+    pub(crate) fn mark_synced_through(
+        &mut self,
+        first_op: WriteSeq,
+        end: SyncedJournalPosition,
+        shared: &DiskStoreShared,
+    ) {
+        let found = self
             .full_segments
-            .binary_search_by_key(&first_op, |waiting| waiting.segment.first_op_number())
-        else {
-            return;
-        };
-        self.full_segments[at].segment.mark_synced();
-        shared.synced_op.fetch_max(self.full_segments[at].last_op, Ordering::AcqRel);
+            .binary_search_by_key(&first_op, |waiting| waiting.segment.first_op_number());
+        match found {
+            Ok(at) => self.full_segments[at].segment.mark_synced(end),
+            Err(_) if self.current.first_op_number() == first_op => self.current.mark_synced(end),
+            Err(_) => return,
+        }
+        shared.synced_op.fetch_max(end.next_op - 1, Ordering::AcqRel);
         self.advance_synced_segments(shared);
     }
 
@@ -529,6 +564,7 @@ impl WriteAheadJournal {
             reuse.as_deref(),
         )?;
 
+        self.first_unsynced_at = None;
         let ops = std::mem::take(&mut self.ops);
         let since = self.first_write_at.take().unwrap_or_else(Instant::now);
         let mut sealed = SealedJournalSegment::new(
@@ -611,19 +647,73 @@ pub(crate) fn close_excess_segment_file(full: &VecDeque<SealedJournalSegment>) {
 mod tests {
     use super::*;
     use kafkarium_protocol::records::BatchBuilder;
+    use std::path::Path;
+
+    fn new_journal(directory: &Path) -> WriteAheadJournal {
+        let first = JournalSegment::create(directory, 1, 1, None).expect("a segment");
+        WriteAheadJournal::new(directory.to_owned(), first, 1, VecDeque::new(), 0, HashMap::new())
+    }
+
+    /// Appends a batch of about this size, without a sync.
+    fn append(
+        journal: &mut WriteAheadJournal,
+        bytes: usize,
+        options: &StoreOptions,
+        shared: &DiskStoreShared,
+    ) {
+        let batch = BatchBuilder::new().with_keyless_record(1, &vec![7; bytes]).build();
+        let ops = vec![StorageOp::Append { log: LogId(0), batch: batch.expect("a batch") }];
+        journal.append(ops, FsyncScope::Nothing, options, shared).expect("written");
+    }
+
+    /// The task that is due so many seconds from now, with the default options.
+    fn task_after(
+        journal: &mut WriteAheadJournal,
+        seconds: u64,
+        shared: &DiskStoreShared,
+    ) -> Option<FlushThreadTask> {
+        let at = Instant::now() + Duration::from_secs(seconds);
+        journal.take_due_task(&StoreOptions::default(), shared, at).expect("no error")
+    }
+
+    #[test]
+    fn a_light_load_is_synced_within_a_second_and_flushed_after_half_a_minute() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let mut journal = new_journal(directory.path());
+        let options = StoreOptions::default();
+        let shared = DiskStoreShared::default();
+
+        append(&mut journal, 100, &options, &shared);
+        for write in 1..=3 {
+            let task = task_after(&mut journal, 1, &shared);
+            let Some(FlushThreadTask::Sync { first_op, end, .. }) = task else {
+                panic!("{task:?}")
+            };
+            // A write during a sync needs the next one.
+            if write < 3 {
+                append(&mut journal, 100, &options, &shared);
+            }
+            journal.mark_synced_through(first_op, end, &shared);
+            assert_eq!(shared.synced_op.load(Ordering::Acquire), write);
+        }
+
+        assert!(task_after(&mut journal, 2, &shared).is_none());
+        assert!(matches!(task_after(&mut journal, 30, &shared), Some(FlushThreadTask::Flush(_))));
+    }
+
+    #[test]
+    fn a_larger_load_is_flushed_within_a_second() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let mut journal = new_journal(directory.path());
+        let shared = DiskStoreShared::default();
+        append(&mut journal, 1_100_000, &StoreOptions::default(), &shared);
+        assert!(matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Flush(_))));
+    }
 
     #[test]
     fn synced_segments_leave_the_page_cache_only_in_a_long_load() {
         let directory = tempfile::tempdir().expect("a folder");
-        let first = JournalSegment::create(directory.path(), 1, 1, None).expect("a segment");
-        let mut journal = WriteAheadJournal::new(
-            directory.path().to_owned(),
-            first,
-            1,
-            VecDeque::new(),
-            0,
-            HashMap::new(),
-        );
+        let mut journal = new_journal(directory.path());
         let limits = StoreOptions {
             flush_bytes: 1,
             unsynced_bytes: 0,
@@ -633,14 +723,11 @@ mod tests {
         let shared = DiskStoreShared::default();
         let mut evicted = Vec::new();
         for _ in 0..5 {
-            let batch =
-                BatchBuilder::new().with_keyless_record(1, &[7; 10_000]).build().expect("a batch");
-            let ops = vec![StorageOp::Append { log: LogId(0), batch }];
-            journal.append(ops, FsyncScope::Nothing, &limits, &shared).expect("written");
+            append(&mut journal, 10_000, &limits, &shared);
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");
-            if let Some(FlushThreadTask::Sync { first_op, file, evicts }) = task {
+            if let Some(FlushThreadTask::Sync { first_op, end, file, evicts }) = task {
                 file.sync(evicts).expect("synced");
-                journal.mark_synced_through(first_op, &shared);
+                journal.mark_synced_through(first_op, end, &shared);
                 evicted.push(evicts);
             }
         }

@@ -7,6 +7,7 @@
 //! Not here: the compaction of a topic's records (`engine/log`).
 
 use crate::recovery::{self, DATABASE_FILE, RecoveredStore};
+use crate::redb::{DatabaseError, LogDatabase};
 use crate::{StoreError, StoreOptions, dirs, files};
 use std::path::{Path, PathBuf};
 
@@ -22,6 +23,18 @@ pub fn used_log_dirs(broker_directory: &Path) -> Vec<PathBuf> {
 /// # Errors
 /// If the store is in use, the disk fails or is full, or a page of the database is damaged.
 pub fn compact_log_dir(directory: &Path, options: &StoreOptions) -> Result<(), StoreError> {
+    with_flushed_database(directory, options, LogDatabase::compact)
+}
+
+/// Moves the journal of a log directory into its database, and then changes the database.
+///
+/// # Errors
+/// As [`compact_log_dir`].
+pub(crate) fn with_flushed_database<T>(
+    directory: &Path,
+    options: &StoreOptions,
+    change: impl FnOnce(&LogDatabase) -> Result<T, DatabaseError>,
+) -> Result<T, StoreError> {
     let RecoveredStore {
         tables,
         mut rows,
@@ -41,8 +54,7 @@ pub fn compact_log_dir(directory: &Path, options: &StoreOptions) -> Result<(), S
         files::remove_file(&flushed).map_err(in_directory)?;
     }
 
-    tables
-        .compact()
+    let changed = change(&tables)
         .map_err(|error| StoreError::Database { path: directory.join(DATABASE_FILE), error })?;
     drop(tables);
 
@@ -50,5 +62,5 @@ pub fn compact_log_dir(directory: &Path, options: &StoreOptions) -> Result<(), S
         files::remove_file(current.path()).map_err(in_directory)?;
         recovery::write_clean_marker(directory, last_op).map_err(in_directory)?;
     }
-    Ok(())
+    Ok(changed)
 }

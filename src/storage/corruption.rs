@@ -1,9 +1,10 @@
 //! Damages a stored record on purpose, in the journal or in the database: the fault `disk corrupt`.
 
+use crate::compaction::{used_log_dirs, with_flushed_database};
 use crate::flush::StoredLogMetadata;
 use crate::journal::{JournalSegmentHeader, corrupt_segment_tail};
-use crate::recovery::{DATABASE_FILE, segment_paths};
-use crate::redb::LogDatabase;
+use crate::recovery::segment_paths;
+use crate::redb::{DatabaseError, LogDatabase};
 use crate::{StoreError, StoreOptions, dirs};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::io;
@@ -49,9 +50,9 @@ pub struct CorruptedBatch {
     pub base_offset: i64,
 }
 
-/// Damages a flushed batch of a broker that does not run: in a partition, or in the largest one;
-/// the batch with an offset, or the last one. The next read detects it by its CRC. `None` if there
-/// is none.
+/// Flushes the journal of a broker that does not run, and damages a batch: in a partition, or in
+/// the largest one; the batch with an offset, or the last one. The next read detects it by its CRC.
+/// `None` if there is none.
 ///
 /// # Errors
 /// The disk's error.
@@ -60,23 +61,21 @@ pub fn corrupt_flushed_batch(
     partition: Option<PartitionId>,
     offset: Option<i64>,
 ) -> Result<Option<CorruptedBatch>, StoreError> {
-    for folder in dirs::existing_log_dirs(directory) {
-        if let Some(damaged) = corrupt_batch_in_dir(&folder, partition, offset)? {
+    for folder in used_log_dirs(directory) {
+        let corrupt = |tables: &LogDatabase| corrupt_stored_batch(tables, partition, offset);
+        if let Some(damaged) = with_flushed_database(&folder, &StoreOptions::default(), corrupt)? {
             return Ok(Some(damaged));
         }
     }
     Ok(None)
 }
 
-fn corrupt_batch_in_dir(
-    directory: &Path,
+fn corrupt_stored_batch(
+    tables: &LogDatabase,
     partition: Option<PartitionId>,
     offset: Option<i64>,
-) -> Result<Option<CorruptedBatch>, StoreError> {
-    let path = directory.join(DATABASE_FILE);
-    let failed = |error| StoreError::Database { path: path.clone(), error };
-    let tables = LogDatabase::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
-    let rows = tables.load_metadata().map_err(failed)?.rows;
+) -> Result<Option<CorruptedBatch>, DatabaseError> {
+    let rows = tables.load_metadata()?.rows;
 
     let is_target = |row: &StoredLogMetadata| match partition {
         Some(partition) => row.partition == partition,
@@ -86,7 +85,7 @@ fn corrupt_batch_in_dir(
         rows.into_iter().filter(|(_, row)| is_target(row)).max_by_key(|(_, row)| row.end_position);
     let Some((log, row)) = target else { return Ok(None) };
 
-    let damaged = tables.corrupt_batch(log, offset).map_err(failed)?;
+    let damaged = tables.corrupt_batch(log, offset)?;
     Ok(damaged.map(|base_offset| CorruptedBatch {
         topic: row.topic,
         partition: row.partition.partition,

@@ -56,8 +56,8 @@ impl FlushThread {
             self.shared.sleep_injected_delay();
             let job = match task {
                 FlushThreadTask::Flush(flush) => self.run_flush(flush),
-                FlushThreadTask::Sync { first_op, file, evicts } => match file.sync(evicts) {
-                    Ok(()) => JournalJob::Synced(first_op),
+                FlushThreadTask::Sync { first_op, end, file, evicts } => match file.sync(evicts) {
+                    Ok(()) => JournalJob::Synced(first_op, end),
                     Err(error) => self.fail(&format!("journal: {error}")),
                 },
                 FlushThreadTask::Remove(paths) => {

@@ -3,10 +3,9 @@
 //!
 //! The path of a write: memory (`tail.rs`, readable at once) → journal (`journal/mod.rs`, survives
 //! the end of the process and, after a sync, a power failure) → flush to the database (`flush.rs`,
-//! `redb/mod.rs`), each second or, on a busy broker, later. A broker's thread has a
-//! [`BrokerStore`]; its background threads are in `storage_thread.rs` and `flush_thread.rs`, and
-//! `memory.rs` is the store without files. The recovery at a start and the reserve of a full disk
-//! are here too.
+//! `redb/mod.rs`), when `backlog.rs` finds it due. A broker's thread has a [`BrokerStore`]; its
+//! background threads are in `storage_thread.rs` and `flush_thread.rs`, and `memory.rs` is the
+//! store without files. The recovery at a start and the reserve of a full disk are here too.
 //!
 //! Invariants: persisted data survives every end of the process, and synced data every power
 //! failure. After a restart both are a prefix of what was written. The broker's thread never waits
@@ -137,7 +136,7 @@ pub struct StoreOptions {
     /// Bytes that a broker writes and reads in a quarter of a second when its clients leave no time
     /// for flushes.
     pub peak_load_bytes: u64,
-    /// Age of a write that makes a flush due.
+    /// The time within which a broker that is not busy flushes or syncs a write.
     pub flush_interval: Duration,
     /// The time within which a busy broker flushes or syncs a write.
     pub busy_interval: Duration,
@@ -492,6 +491,27 @@ impl StoreFaultControl {
     /// broker).
     pub fn set_disk_failing(&self, is_failing: bool) {
         self.disks.iter().for_each(|disk| disk.shared.set_disk_failing(is_failing));
+    }
+
+    /// Moves the journal of a log's directory into the database now, and waits for up to `limit`.
+    pub fn flush_journal(&self, log: LogId, limit: Duration) {
+        const POLL_INTERVAL: Duration = Duration::from_millis(10);
+        let Some(DiskFaultControl { shared, jobs, .. }) = self.disks.get(log.dir().index()) else {
+            return;
+        };
+
+        let last_op = shared.journaled_op.load(Ordering::Acquire);
+        let started = Instant::now();
+        while shared.flushed_op.load(Ordering::Acquire) < last_op
+            && !shared.has_failed()
+            && !shared.is_stopping()
+            && started.elapsed() < limit
+        {
+            // Each flush clears the request, and may take only a part of the journal.
+            shared.flush_requested.store(true, Ordering::Release);
+            drop(jobs.send(storage_thread::JournalJob::Wake));
+            std::thread::sleep(POLL_INTERVAL);
+        }
     }
 
     /// Damages a batch that is in the database: the one that holds an offset, or the log's last

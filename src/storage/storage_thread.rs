@@ -11,7 +11,7 @@
 use crate::backlog::{FlushThreadTask, FsyncScope, WriteAheadJournal};
 use crate::faults::DiskStoreShared;
 use crate::full_segment::op_batch_size;
-use crate::journal::JournalSegment;
+use crate::journal::{JournalSegment, SyncedJournalPosition};
 use crate::redb::LogDatabase;
 use crate::{
     Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, lock_unpoisoned,
@@ -45,12 +45,12 @@ pub(crate) enum JournalJob {
         /// Whether they have to be synced.
         sync: bool,
     },
-    /// The broker's thread has written to an idle journal: the time until the next flush begins.
+    /// The broker's thread has written to an idle journal: the time until the next sync begins.
     Wake,
     /// A flush has ended; its segments are free.
     Flushed(Vec<JournalSegment>),
-    /// The full segment that begins with this write is synced.
-    Synced(WriteSeq),
+    /// The segment that begins with this write is synced up to this position.
+    Synced(WriteSeq, SyncedJournalPosition),
     /// A flush has found no space on the disk until the store is closed; its segments stay.
     FlushAbandoned,
     /// Spare files are deleted, or the database is smaller.
@@ -259,9 +259,9 @@ impl JournalThread {
                 journal.record_flush_duration(elapsed.unwrap_or_default());
                 journal.recycle_segments(segments, &self.options, &self.shared);
             }
-            JournalJob::Synced(first_op) => {
+            JournalJob::Synced(first_op, end) => {
                 self.progress.busy_since = None;
-                self.lock_journal().mark_synced_through(first_op, &self.shared);
+                self.lock_journal().mark_synced_through(first_op, end, &self.shared);
                 self.shared.notify_capacity_available(&self.notify);
             }
             JournalJob::FlushAbandoned => {

@@ -116,10 +116,12 @@ pub(crate) struct JournalSegment {
     has_votes: bool,
 }
 
+/// The end of the records in a segment that a sync covers.
 #[derive(Debug, Clone, Copy)]
-struct SyncedJournalPosition {
+pub(crate) struct SyncedJournalPosition {
     position: u64,
-    next_op: WriteSeq,
+    /// The number of the first write after them.
+    pub next_op: WriteSeq,
 }
 
 /// Buffers for encoding, kept between writes, and each log's last write.
@@ -389,15 +391,23 @@ impl JournalSegment {
     pub(crate) fn sync(&mut self) -> io::Result<()> {
         if self.synced.position < self.position {
             self.file.sync(false)?;
-            self.mark_synced();
+            self.mark_synced(self.end_position());
         }
         Ok(())
     }
 
-    /// Records that another thread has synced everything appended.
-    pub(crate) fn mark_synced(&mut self) {
-        self.synced = SyncedJournalPosition { position: self.position, next_op: self.next_op };
-        self.has_votes = false;
+    /// What a sync covers if it begins now.
+    pub(crate) fn end_position(&self) -> SyncedJournalPosition {
+        SyncedJournalPosition { position: self.position, next_op: self.next_op }
+    }
+
+    /// Records the end of a sync. If another thread has made it, there may have been further writes
+    /// and syncs meanwhile.
+    pub(crate) fn mark_synced(&mut self, end: SyncedJournalPosition) {
+        if end.position > self.synced.position {
+            self.synced = end;
+        }
+        self.has_votes &= !self.is_synced();
     }
 
     /// Syncs appended votes and metadata, with the records around them.

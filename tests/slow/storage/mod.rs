@@ -628,10 +628,10 @@ fn a_log_that_is_made_in_the_place_of_a_deleted_one_keeps_its_records() {
     assert_eq!(rig.store().log_summaries()[0].end_offset, 20);
 }
 
-/// A synced write may wait long for its flush. A later one that is not synced may not, because a
-/// power loss would take it.
+/// A synced write may wait long for its flush. A later one needs a sync soon, because a power loss
+/// would take it.
 #[test]
-fn a_write_after_synced_ones_is_flushed_soon() {
+fn a_write_after_synced_ones_soon_survives_a_power_loss_without_a_flush() {
     // A synced write waits for 30 intervals, which has to be longer than this test waits.
     let flush_interval = TIMEOUT / 20;
     let options = StoreOptions { flush_interval, ..StoreOptions::default() };
@@ -652,7 +652,12 @@ fn a_write_after_synced_ones_is_flushed_soon() {
     assert_eq!(control.flush_count(), 0);
 
     drop(paused);
-    eventually("the flush", || (control.flush_count() > 0).then_some(()));
+    eventually("the sync", || (rig.store().synced_end_offset(LogId(0)) == Some(20)).then_some(()));
+    assert_eq!(control.flush_count(), 0);
+
+    rig.store.take().expect("open").crash(CrashKind::PowerLoss).expect("the files are cut");
+    rig.open(None);
+    assert_eq!(rig.store().log_summaries()[0].end_offset, 20);
 }
 
 #[test]
