@@ -28,7 +28,7 @@ use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, WriteAndEventSequences};
 use kafkarium_engine::log::StoredLog;
-use kafkarium_engine::observe::{BrokerEvent, EventKind};
+use kafkarium_engine::observe::{BrokerEvent, EventKind, FencingReason, QuorumRole};
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_faults::DiskFaults;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
@@ -799,6 +799,11 @@ impl BrokerThread {
         }
 
         if let Some(broker) = &self.broker {
+            if let EventKind::QuorumRole { to: QuorumRole::Leader, .. }
+            | EventKind::BrokerFenced { reason: FencingReason::SessionExpired, .. } = kind
+            {
+                self.host.record_election(&broker.config().cluster);
+            }
             self.unacked.on_event(kind, broker.metadata_image());
         }
         self.host.ack_audit.on_event(kind);

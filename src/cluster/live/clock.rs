@@ -16,6 +16,9 @@ use std::time::{Duration, Instant as RealInstant};
 pub(crate) const TICK_INTERVAL: Duration = Duration::from_millis(50);
 /// A tick that is late by more than this means that the machine was stalled.
 pub(crate) const STALL_THRESHOLD: Duration = Duration::from_millis(100);
+/// A tick that is late by more than this shows a busy machine. A shorter stall than
+/// [`STALL_THRESHOLD`] is enough to make a write look slow.
+const BUSY_THRESHOLD: Duration = Duration::from_millis(40);
 /// Thousandths: as fast as real time.
 pub(crate) const NORMAL_SPEED: u32 = 1_000;
 
@@ -34,6 +37,8 @@ struct LiveClockState {
     speed_permille: u32,
     is_paused: bool,
     last_tick: RealInstant,
+    /// Cluster time at the last tick that showed a busy machine.
+    busy_at: Option<Instant>,
 }
 
 impl LiveClockState {
@@ -46,6 +51,13 @@ impl LiveClockState {
         let real = real.min(self.last_tick + TICK_INTERVAL + STALL_THRESHOLD);
         let elapsed = real.saturating_duration_since(self.since);
         self.base + elapsed * self.speed_permille / NORMAL_SPEED
+    }
+
+    /// When the machine was last busy, as seen at a real moment. An overdue tick counts already,
+    /// because other threads may resume before the one that ticks.
+    fn last_busy_at(&self, real: RealInstant) -> Option<Instant> {
+        let is_overdue = real > self.last_tick + TICK_INTERVAL + BUSY_THRESHOLD;
+        if is_overdue { Some(self.time_at(real)) } else { self.busy_at }
     }
 
     /// Makes a real moment the new origin, so that a change of the speed or a pause affects only
@@ -66,6 +78,7 @@ impl Default for LiveClock {
                 speed_permille: NORMAL_SPEED,
                 is_paused: false,
                 last_tick: now,
+                busy_at: None,
             }),
         }
     }
@@ -140,12 +153,18 @@ impl LiveClock {
         self.state().speed_permille
     }
 
+    /// The cluster time at which the machine last held up this process.
+    pub(crate) fn last_busy_at(&self) -> Option<Instant> {
+        self.state().last_busy_at(RealInstant::now())
+    }
+
     /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
     pub(crate) fn detect_stall(&self) -> Option<Duration> {
         self.update(|state, now| {
             let delay =
                 now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
             let stalled = (delay > STALL_THRESHOLD).then_some(delay);
+            state.busy_at = state.last_busy_at(now);
             // `rebase` sees the old tick and so keeps the excess out.
             state.rebase(now);
             state.last_tick = now;
@@ -189,6 +208,7 @@ mod tests {
         });
         let before = clock.now();
         assert!(before.as_millis() <= 150, "nobody sees the jump: {before}");
+        assert_eq!(clock.last_busy_at(), Some(before), "it is known before the tick");
         let stalled = clock.detect_stall().expect("a stall");
         assert!(stalled >= Duration::from_millis(4_900));
         assert!(clock.now() >= before && clock.now().as_millis() < 1_000);

@@ -23,6 +23,8 @@ use std::time::Duration;
 
 /// A coordinator that does not respond in this time is suspended.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long `disk corrupt` waits for the flush of the batch that it damages.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Supervisor {
     /// Makes a target behave as the active faults describe it.
@@ -63,6 +65,10 @@ impl Supervisor {
                 {
                     return Err(CommandError::NoDisks);
                 }
+
+                let now_ms = self.host.clock.now().as_millis();
+                let until_ms = if faults.delay.is_zero() { now_ms } else { u64::MAX };
+                self.host.lock_delays().disks.insert(*id, until_ms);
 
                 if let Some(store) =
                     slots.get(id).and_then(|slot| slot.status.storage_fault_control())
@@ -251,6 +257,10 @@ impl Supervisor {
         let replica = candidates.max_by_key(|replica| replica.size_bytes);
         let replica = replica.ok_or_else(|| format!("broker {id} has no such replica"))?;
 
+        // Under a light load, the batches of the last half minute are only in the journal.
+        if replica.size_bytes > 0 {
+            store.flush_journal(replica.log, FLUSH_TIMEOUT);
+        }
         let damaged =
             store.corrupt_flushed_batch(replica.log, offset).map_err(|error| error.to_string())?;
         if damaged.is_none() {

@@ -98,6 +98,19 @@ pub enum BrokerOrHostEvent {
     Host(HostHistoryEvent),
 }
 
+impl HostHistoryEvent {
+    /// Whether it changes the cluster, and is more than a report.
+    pub(crate) fn is_intervention(&self) -> bool {
+        !matches!(
+            self,
+            HostHistoryEvent::MachineStalled { .. }
+                | HostHistoryEvent::ClientRefused { .. }
+                | HostHistoryEvent::Note { .. }
+                | HostHistoryEvent::Warning { .. }
+        )
+    }
+}
+
 /// An event of a broker or of the host, with its id, cause and time.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ClusterEvent {

@@ -18,9 +18,10 @@ use crate::jwks::JwksCache;
 use crate::live_observer::LiveObserver;
 use crate::mailbox::{BrokerMailbox, BrokerMailboxItem};
 use crate::shared_ack_audit::SharedAckAudit;
-use crate::slow_elections::{SlowElectionDetector, TimedVote};
+use crate::slow_elections::{self, SlowElectionDetector, TimedVote};
 use crate::startup_gate::StartupGate;
 use crate::wire_capture::{WireRecorder, peer_message_key};
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::injectable::ChosenError;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
@@ -31,13 +32,17 @@ use kafkarium_engine::io::RequestToken;
 use kafkarium_faults::{ActiveFault, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable};
 use kafkarium_observer::client_errors::ClientErrorLog;
 use kafkarium_observer::messages::InFlightMessageKey;
-use kafkarium_observer::observation::Observer;
+use kafkarium_observer::observation::{HostDelays, Observer};
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::time::Duration;
+
+/// A link that delays a message by less than this does not explain why it is slow.
+const LINK_DELAY_MIN: Duration = Duration::from_millis(50);
 
 /// The state that all brokers of a live cluster share: the clock, the links, the event history and
 /// counters.
@@ -68,6 +73,10 @@ pub(crate) struct LiveHostState {
     /// Holds the clients of other programs during the initialization.
     pub startup_gate: StartupGate,
     slow_elections: Mutex<SlowElectionDetector>,
+    /// The delays of links and disks. The clock has those of the machine.
+    delays: Mutex<HostDelays>,
+    /// The cluster time at which a broker last changed its state, or a fault began or ended.
+    intervention_ms: AtomicU64,
 }
 
 /// The active faults, the links that they act on, and the random numbers of both.
@@ -120,6 +129,8 @@ impl LiveHostState {
             cold_read_bytes: Arc::default(),
             startup_gate: StartupGate::default(),
             slow_elections: Mutex::default(),
+            delays: Mutex::default(),
+            intervention_ms: AtomicU64::new(0),
         }
     }
 
@@ -144,6 +155,10 @@ impl LiveHostState {
         event: HostHistoryEvent,
         cause: Option<CausalEventId>,
     ) -> CausalEventId {
+        if event.is_intervention() {
+            self.intervention_ms.store(self.clock.now().as_millis(), Ordering::Relaxed);
+        }
+
         let mut observer = self.lock_observer();
         // The observer gets the earlier events of brokers first, to keep the order of the history.
         observer.observe_new_events(&self.clock, &self.history, None);
@@ -157,9 +172,41 @@ impl LiveHostState {
         let must_warn =
             self.slow_elections.lock().unwrap_or_else(PoisonError::into_inner).record(vote);
         if must_warn {
-            self.emit(HostHistoryEvent::Warning { text: vote.warning() });
-            self.lock_observer().observer.set_machine_notice(Some(vote.notice()));
+            self.advise(vote.notice(), vote.warning());
         }
+    }
+
+    /// Warns if a stall of the machine has caused the election of a controller, or has fenced a
+    /// broker.
+    pub(crate) fn record_election(&self, config: &ClusterConfig) {
+        let since_ms = slow_elections::earliest_cause_ms(self.clock.now().as_millis(), config);
+        let intervention_ms = self.intervention_ms.load(Ordering::Relaxed);
+        if slow_elections::is_stall_only_cause(since_ms, &self.delays(), intervention_ms)
+            && let Some(remedy) = slow_elections::longer_timing(config.quorum_election_timeout_ms)
+        {
+            self.advise(
+                format!("machine stalls: use {remedy}"),
+                format!("stalls of this machine cause elections, so start with {remedy}"),
+            );
+        }
+    }
+
+    /// Shows advice in the console's header, and emits its warning unless it is shown already.
+    fn advise(&self, notice: String, warning: String) {
+        let is_new = self.lock_observer().show_advice(notice);
+        if is_new {
+            self.emit(HostHistoryEvent::Warning { text: warning });
+        }
+    }
+
+    /// Where delays have come from.
+    pub(crate) fn delays(&self) -> HostDelays {
+        let machine_ms = self.clock.last_busy_at().map(Instant::as_millis);
+        HostDelays { machine_ms, ..self.lock_delays().clone() }
+    }
+
+    pub(crate) fn lock_delays(&self) -> MutexGuard<'_, HostDelays> {
+        self.delays.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The observer and its state, to read or to update.
@@ -238,12 +285,22 @@ impl LiveHostState {
             self.has_faults.store(false, Ordering::Release);
         }
 
-        if faults.take_peer_drop(from, &message) {
-            self.record_lost_message(capture_key, from, "lost on the link");
-            return;
+        let decision = if faults.take_peer_drop(from, &message) {
+            LinkDeliveryDecision::Lost
+        } else {
+            links.decide_delivery((from, to), message, now, rng)
+        };
+        let is_delayed = match &decision {
+            LinkDeliveryDecision::Now(_) => false,
+            LinkDeliveryDecision::At(at, _) => *at >= now + LINK_DELAY_MIN,
+            _ => true,
+        };
+        if is_delayed {
+            self.lock_delays().links.insert((from, to), now.as_millis());
         }
+
         // Under the lock, so that two messages of a link keep their order.
-        match links.decide_delivery((from, to), message, now, rng) {
+        match decision {
             LinkDeliveryDecision::Now(message) => {
                 mailbox.push_peer_message(from, message, &self.clock)
             }

@@ -19,6 +19,31 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_view::{BrokerState, ClusterView, TimelineEventKind, ViewRequest, ViewTimeMode};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// How long a notice about the machine outlasts its cause. It is real time, so a notice also ends
+/// while the cluster is paused.
+const NOTICE_DURATION: Duration = Duration::from_secs(30);
+
+/// A notice in the console's header, which ends by itself.
+#[derive(Default)]
+struct MachineNotice {
+    text: String,
+    ends_at: Option<Instant>,
+}
+
+impl MachineNotice {
+    /// Shows a text from now on. Returns false if that only extends the notice.
+    fn show(&mut self, text: String, now: Instant) -> bool {
+        let is_new = self.text_at(now) != Some(&text);
+        *self = MachineNotice { text, ends_at: Some(now + NOTICE_DURATION) };
+        is_new
+    }
+
+    fn text_at(&self, now: Instant) -> Option<&String> {
+        (now < self.ends_at?).then_some(&self.text)
+    }
+}
 
 /// The observer, and how far it has been fed.
 pub(crate) struct LiveObserver {
@@ -29,6 +54,9 @@ pub(crate) struct LiveObserver {
     /// The number of the last event of the history that the observer got.
     last_event: u64,
     reported_dead_logs: Vec<ReportedLogs>,
+    stall_notice: MachineNotice,
+    /// It hides the notice of a stall.
+    advice: MachineNotice,
 }
 
 /// The logs of a dead broker that the observer got.
@@ -41,7 +69,19 @@ struct ReportedLogs {
 impl LiveObserver {
     /// An observer without events.
     pub(crate) fn new(observer: Observer) -> LiveObserver {
-        LiveObserver { observer, recorder: None, last_event: 0, reported_dead_logs: Vec::new() }
+        LiveObserver {
+            observer,
+            recorder: None,
+            last_event: 0,
+            reported_dead_logs: Vec::new(),
+            stall_notice: MachineNotice::default(),
+            advice: MachineNotice::default(),
+        }
+    }
+
+    /// Shows advice about this machine from the next refresh on. Returns whether it is new.
+    pub(crate) fn show_advice(&mut self, text: String) -> bool {
+        self.advice.show(text, Instant::now())
     }
 
     /// Records the states of the observer from now on.
@@ -86,6 +126,10 @@ impl LiveObserver {
             clock: mode,
         };
         self.observer.set_real_time(moment);
+
+        let now = Instant::now();
+        let notice = self.advice.text_at(now).or(self.stall_notice.text_at(now));
+        self.observer.set_machine_notice(notice.cloned());
 
         let (mut events, has_gap) = history.events_after(self.last_event);
         if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
@@ -186,7 +230,7 @@ impl LiveObserver {
 
             HostHistoryEvent::MachineStalled { by } => {
                 let text = format!("machine stalled {:.1} s", by.as_secs_f64());
-                self.observer.set_machine_notice(Some(text.clone()));
+                self.stall_notice.show(text.clone(), Instant::now());
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause)
             }
             HostHistoryEvent::Paused { is_paused } => {
@@ -237,5 +281,23 @@ fn state_after_exit(reason: &BrokerExitReason) -> BrokerState {
         BrokerExitReason::Killed => BrokerState::Killed,
         BrokerExitReason::PowerLost => BrokerState::PowerLost,
         BrokerExitReason::Crashed { message } => BrokerState::Crashed { message: message.clone() },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_notice_ends_half_a_minute_after_its_last_cause() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut notice = MachineNotice::default();
+
+        assert!(notice.show("slow disk".to_owned(), at(0)));
+        assert!(!notice.show("slow disk".to_owned(), at(20)), "one warning is enough");
+        assert!(notice.text_at(at(49)).is_some());
+        assert_eq!(notice.text_at(at(50)), None);
+        assert!(notice.show("slow disk".to_owned(), at(60)));
     }
 }

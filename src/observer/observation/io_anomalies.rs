@@ -2,7 +2,8 @@
 //!
 //! Invariants: a link is judged only while the processes at both ends run, and only by messages
 //! that were sent since then. So a dead or suspended broker never looks like a faulty link. A
-//! recording has the anomalies, not the measurements.
+//! recording has the anomalies, not the measurements. The delays of a busy machine are no anomalies
+//! of disks or links.
 //!
 //! Not here: whether an anomaly has a symptom (`diagnosis/cluster`).
 
@@ -25,6 +26,38 @@ const CURRENT_MS: u64 = 3_000;
 const LOST_MIN: u64 = 2;
 /// A link to clients is down once a frame has waited on it for this long, in milliseconds.
 const CLIENT_FRAME_TIMEOUT_MS: u64 = 1_000;
+
+/// Where a live host has seen delays. A broker cannot tell a slow disk or link from a thread that
+/// waits for a processor, but its host can. All times are milliseconds of cluster time.
+#[derive(Debug, Clone, Default)]
+pub struct HostDelays {
+    /// When the machine last held up the process.
+    pub machine_ms: Option<u64>,
+    /// When each link last delayed, held or lost a message.
+    pub links: BTreeMap<Link, u64>,
+    /// Until when the host has delayed the writes of each broker.
+    pub disks: BTreeMap<BrokerId, u64>,
+}
+
+impl HostDelays {
+    /// Whether the machine explains an anomaly, and the device does not.
+    fn is_caused_by_machine(&self, device: MonitoredDiskOrLink, anomaly: MeasuredAnomaly) -> bool {
+        let is_since_start = |at_ms: Option<&u64>| at_ms.is_some_and(|at| *at >= anomaly.since_ms);
+        match (device, anomaly.kind) {
+            (_, DiskOrNetworkAnomalyKind::Loss(_)) => false,
+            // A link within the process takes no time of its own.
+            (MonitoredDiskOrLink::Link(from, to), _) => {
+                !is_since_start(self.links.get(&(from, to)))
+            }
+            // Cluster time leaves out most of a stall, so none explains a write of seconds.
+            (MonitoredDiskOrLink::Disk(id), DiskOrNetworkAnomalyKind::Slow(took_ms)) => {
+                let is_busy = self.machine_ms.is_some_and(|at| at + CURRENT_MS >= anomaly.since_ms);
+                is_busy && took_ms < CURRENT_MS && !is_since_start(self.disks.get(&id))
+            }
+            _ => false,
+        }
+    }
+}
 
 /// A disk, or one direction of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -122,6 +155,12 @@ pub(crate) struct BrokerIoAnomalyDetector {
     reports: BTreeMap<BrokerId, BrokerIoReport>,
     #[serde(skip)]
     links: BTreeMap<Link, ObservedLinkDeliveryState>,
+    /// `None` unless the host is live.
+    #[serde(skip)]
+    host_delays: Option<HostDelays>,
+    /// When the machine last delayed the process, or one of its brokers.
+    #[serde(skip)]
+    machine_delay_ms: Option<u64>,
 }
 
 impl BrokerIoAnomalyDetector {
@@ -129,8 +168,20 @@ impl BrokerIoAnomalyDetector {
     pub(crate) fn clone_for_recording(&self) -> BrokerIoAnomalyDetector {
         BrokerIoAnomalyDetector {
             anomalies: self.anomalies.clone(),
+            machine_delay_ms: self.machine_delay_ms,
             ..BrokerIoAnomalyDetector::default()
         }
+    }
+
+    /// Sets the delays with which the next snapshots are compared.
+    pub(crate) fn set_host_delays(&mut self, delays: HostDelays) {
+        self.machine_delay_ms = self.machine_delay_ms.max(delays.machine_ms);
+        self.host_delays = Some(HostDelays { machine_ms: self.machine_delay_ms, ..delays });
+    }
+
+    /// Whether the machine's last delay was around the time at which a problem began.
+    pub(crate) fn has_machine_delay_near(&self, since_ms: u64) -> bool {
+        self.machine_delay_ms.is_some_and(|at_ms| at_ms.abs_diff(since_ms) < CURRENT_MS)
     }
 
     /// Drops everything about a broker whose process has changed its state.
@@ -222,7 +273,18 @@ impl BrokerIoAnomalyDetector {
 
     /// Sets the anomaly of a device with its start, or ends it.
     fn set_anomaly(&mut self, device: MonitoredDiskOrLink, anomaly: Option<MeasuredAnomaly>) {
+        let delays = self.host_delays.as_ref();
         match anomaly {
+            Some(measured)
+                if delays.is_some_and(|all| all.is_caused_by_machine(device, measured)) =>
+            {
+                // A slow write is no evidence of its own, or one stall would hide a slow disk for
+                // ever.
+                if matches!(device, MonitoredDiskOrLink::Link(..)) {
+                    self.machine_delay_ms = self.machine_delay_ms.max(Some(measured.since_ms));
+                }
+                self.anomalies.remove(&device);
+            }
             Some(MeasuredAnomaly { kind, since_ms }) => {
                 // An anomaly that continues keeps its start and its symptom.
                 let known = self.anomalies.entry(device).or_insert(DiskOrNetworkAnomaly {
@@ -353,5 +415,55 @@ impl ObservedLinkDeliveryState {
 
         self.missing = Some((before, missing));
         missing.saturating_sub(before)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LINK: Link = (BrokerId(1), BrokerId(2));
+
+    /// Whether a disk and a link are blamed for an operation that began after 10 s.
+    fn blamed(delays: &HostDelays, took_ms: u64) -> [bool; 2] {
+        [MonitoredDiskOrLink::Disk(LINK.0), MonitoredDiskOrLink::Link(LINK.0, LINK.1)].map(
+            |device| {
+                let mut detector = BrokerIoAnomalyDetector::default();
+                detector.set_host_delays(delays.clone());
+                detector
+                    .set_anomaly(device, TimedOperation { took_ms, started_ms: 10_000 }.slowness());
+
+                let is_blamed = detector.anomalies().contains_key(&device);
+                assert!(is_blamed || detector.has_machine_delay_near(10_000));
+                is_blamed
+            },
+        )
+    }
+
+    #[test]
+    fn a_stall_of_the_machine_blames_no_disk_or_link() {
+        let stalled = HostDelays { machine_ms: Some(10_150), ..HostDelays::default() };
+        assert_eq!(blamed(&stalled, 150), [false, false]);
+
+        let healed = HostDelays {
+            links: [(LINK, 9_000)].into(),
+            disks: [(LINK.0, 9_000)].into(),
+            ..stalled
+        };
+        assert_eq!(blamed(&healed, 150), [false, false]);
+    }
+
+    #[test]
+    fn a_stall_of_the_machine_hides_no_slow_disk_or_link() {
+        let stalled_at = |at_ms| HostDelays { machine_ms: Some(at_ms), ..HostDelays::default() };
+        assert_eq!(blamed(&stalled_at(1_000), 150), [true, false]);
+        assert_eq!(blamed(&stalled_at(10_150), 5_000), [true, false]);
+
+        let faulty = HostDelays {
+            links: [(LINK, 10_000)].into(),
+            disks: [(LINK.0, u64::MAX)].into(),
+            ..stalled_at(10_150)
+        };
+        assert_eq!(blamed(&faulty, 150), [true, true]);
     }
 }

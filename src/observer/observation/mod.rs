@@ -84,6 +84,7 @@ pub use clients::coordinators::coordinator_pseudo_partition;
 pub use clients::{groups, shares};
 pub use diagnosis::ClusterDiagnosisReport;
 pub use host_info::ObservedClusterInfo;
+pub use io_anomalies::HostDelays;
 pub use kafkarium_view::ClusterTime;
 pub use recording::{file, recorder};
 pub use timeline::HostEventDescription;

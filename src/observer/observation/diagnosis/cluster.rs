@@ -302,6 +302,9 @@ impl Diagnoser<'_> {
 
         let summary = if self.is_attached {
             "Kafka does not report disks and links to clients."
+        } else if self.io.has_machine_delay_near(partition.severity_since_ms) {
+            suspects.retain(|suspect| matches!(suspect, FaultSuspect::Broker { .. }));
+            "This machine is busy, and has delayed the brokers."
         } else {
             "No disk or link is measurably slow."
         };
