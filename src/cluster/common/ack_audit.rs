@@ -207,9 +207,7 @@ impl PartitionAckAudit {
             self.epoch = result.epoch;
             // Another leader may lack what the one before had, and have what that one lacked.
             self.missing_before.extend(&self.missing);
-            let again: Vec<BatchOffsetsAndChecksum> =
-                self.missing.drain(..).chain(self.present.drain(..)).collect();
-            self.unchecked.extend(again);
+            self.unchecked.extend(self.missing.drain(..).chain(self.present.drain(..)));
         }
 
         for status in result.statuses {
@@ -224,6 +222,11 @@ impl PartitionAckAudit {
                 AckedBatchStatus::Expired if was_missing => self.missing.push(fingerprint),
                 AckedBatchStatus::Expired => {}
             }
+        }
+
+        // After a change of leaders it had all batches, and would keep the memory for them.
+        if self.unchecked.len() <= CHECK_BATCHES_MAX {
+            self.unchecked.shrink_to(CHECK_BATCHES_MAX);
         }
     }
 }
