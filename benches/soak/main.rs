@@ -1,10 +1,10 @@
-//! Long runs of the whole program, each with a budget of memory or processor time.
-//! `scripts/long soak`, or `cargo bench --bench soak -- console sim handout churn` with any of
-//! these loads. The exit code is 1 if a budget is missed.
+//! Long runs of the whole program, each with budgets of memory, processor time or disk use.
+//! `scripts/long soak`, or `cargo bench --bench soak -- console kills sim handout churn` with any
+//! of these loads. The exit code is 1 if a budget is missed.
 //!
 //! `SOAK_SECONDS` (2700) is the length of each load except `handout`. Memory is level only after
 //! the recording's ten minutes. `KAFKARIUM` may name another program than the one that is built.
-//! The figures come from Linux's `/proc`.
+//! The figures come from Linux's `/proc`. Writes count only if `TMPDIR` is on a disk.
 
 #![allow(
     clippy::disallowed_types,
@@ -20,7 +20,10 @@ mod process;
 
 use process::{MeasuredProcess, UsageSamples};
 use std::fmt::Write;
+use std::path::Path;
 use std::process::ExitCode;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::thread;
 use std::time::Duration;
 
 /// The console with the demo, in percent of one core.
@@ -29,14 +32,24 @@ const CONSOLE_CPU_MAX_PERCENT: f64 = 6.0;
 const MEMORY_MAX_MB: f64 = 400.0;
 /// Memory that grows by no more than this counts as level.
 const GROWTH_MAX_MB_PER_MINUTE: f64 = 0.5;
+/// What the demo writes to the disk.
+const WRITTEN_MAX_MB_PER_MINUTE: f64 = 20.0;
+/// The data folder of the demo.
+const FOLDER_MAX_MB: f64 = 500.0;
+/// The console with the demo.
+const CONSOLE_ARGUMENTS: [&str; 3] = ["up", "--port=0", "--data=data"];
+/// The commands for a broker in each minute of `kills`, and the pause before each.
+const KILL_STEPS: [(&str, Duration); 2] =
+    [("kill", Duration::from_secs(45)), ("start", Duration::from_secs(15))];
 /// The steps of the short and the long handout.
 const HANDOUT_STEPS: [u32; 2] = [10, 60];
 
 /// Runs a load for a time.
 type Load = fn(Duration) -> Vec<Figure>;
 
-const LOADS: [(&str, Load); 4] = [
+const LOADS: [(&str, Load); 5] = [
     ("console", soak_console),
+    ("kills", soak_kills),
     ("sim", soak_simulator),
     ("handout", soak_handouts),
     ("churn", soak_churn),
@@ -111,25 +124,51 @@ fn level_memory_figures(usage: &UsageSamples) -> Vec<Figure> {
 
 /// The console with the demo, in a terminal.
 fn soak_console(length: Duration) -> Vec<Figure> {
-    let usage = MeasuredProcess::in_terminal(&["up", "--port=0", "--data=data"]).sample_for(length);
+    let mut console = MeasuredProcess::in_terminal(&CONSOLE_ARGUMENTS);
+    measure_console(&mut console, length, Some(CONSOLE_CPU_MAX_PERCENT))
+}
+
+/// The same while a broker is killed and started every minute.
+fn soak_kills(length: Duration) -> Vec<Figure> {
+    let mut console = MeasuredProcess::in_terminal(&CONSOLE_ARGUMENTS);
+    let home = console.home().to_owned();
+    thread::scope(|scope| {
+        let (_running, ended) = mpsc::channel();
+        scope.spawn(move || kill_brokers_in_turn(&home, &ended));
+        measure_console(&mut console, length, None)
+    })
+}
+
+/// Runs until the sender of `ended` is dropped.
+fn kill_brokers_in_turn(home: &Path, ended: &Receiver<()>) {
+    for broker in (1..=3).cycle() {
+        for (command, pause) in KILL_STEPS {
+            if ended.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+                return;
+            }
+            process::control(home, &format!("{command} {broker}"));
+        }
+    }
+}
+
+fn measure_console(
+    console: &mut MeasuredProcess,
+    length: Duration,
+    cpu_max_percent: Option<f64>,
+) -> Vec<Figure> {
+    let usage = console.sample_for(length);
+    let growth = usage.final_growth_mb_per_minute();
+    let written = usage.written_mb_per_minute();
     vec![
-        Figure::new(
-            "processor time",
-            usage.cpu_percent(),
-            "% of a core",
-            Some(CONSOLE_CPU_MAX_PERCENT),
-        ),
+        Figure::new("processor time", usage.cpu_percent(), "% of a core", cpu_max_percent),
         Figure::new("peak memory", usage.peak_mb(), "MB", None),
-        Figure::new(
-            "growth in the last third",
-            usage.final_growth_mb_per_minute(),
-            "MB a minute",
-            None,
-        ),
+        Figure::new("growth in the last third", growth, "MB a minute", None),
+        Figure::new("written to the disk", written, "MB a minute", Some(WRITTEN_MAX_MB_PER_MINUTE)),
+        Figure::new("data folder", console.folder_mb(), "MB", Some(FOLDER_MAX_MB)),
     ]
 }
 
-/// The same on a simulated cluster.
+/// The console with the demo on a simulated cluster.
 fn soak_simulator(length: Duration) -> Vec<Figure> {
     level_memory_figures(
         &MeasuredProcess::in_terminal(&["up", "--sim", "--seed=1"]).sample_for(length),

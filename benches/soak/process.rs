@@ -1,10 +1,11 @@
-//! Starts the program in a home folder of its own, and measures the memory and processor time of
-//! the whole process.
+//! Starts the program in a home folder of its own, and measures the memory, processor time and disk
+//! writes of the whole process.
 
-use crate::child_process::ChildProcess;
+use crate::child_process::{ChildProcess, OutputInTime};
 use pty_process::Size;
 use pty_process::blocking::{self, Pty};
 use std::io::{Read, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::thread;
@@ -15,6 +16,8 @@ use tempfile::TempDir;
 const TERMINAL_SIZE: (u16, u16) = (160, 45);
 /// The unit of times in `/proc/PID/stat`, on every architecture.
 const TICKS_PER_SECOND: f64 = 100.0;
+/// The unit of a file's allocated blocks, on every file system.
+const BLOCK_BYTES: u64 = 512;
 /// The request for the cursor's position, which a terminal answers.
 const CURSOR_QUERY: &[u8] = b"\x1b[6n";
 
@@ -69,9 +72,14 @@ impl MeasuredProcess {
                 at_s: started.elapsed().as_secs_f64(),
                 resident_mb,
                 cpu_s: self.cpu_seconds(),
+                written_mb: self.written_mb(),
             });
             if samples.len().is_multiple_of(60) {
-                println!("  minute {}: {resident_mb:.1} MB", samples.len() / 60);
+                let minute = samples.len() / 60;
+                let folder_mb = self.folder_mb();
+                println!(
+                    "  minute {minute}: {resident_mb:.1} MB of memory, {folder_mb:.1} MB of files"
+                );
             }
         }
         UsageSamples { samples, peak_mb: self.memory_mb("VmHWM:").expect("its memory") }
@@ -88,6 +96,18 @@ impl MeasuredProcess {
             }
             thread::sleep(Duration::from_millis(5));
         }
+    }
+
+    /// The space that its files take on the disk.
+    pub(crate) fn folder_mb(&self) -> f64 {
+        allocated_bytes(self.home()) as f64 / 1e6
+    }
+
+    /// What it has written to disks since its start. Files in a tmpfs do not count.
+    fn written_mb(&self) -> f64 {
+        let io = self.proc_file("io");
+        let bytes = io.lines().find_map(|line| line.strip_prefix("write_bytes: "));
+        bytes.expect("the written bytes").parse::<f64>().expect("a number") / 1e6
     }
 
     fn proc_file(&self, name: &str) -> String {
@@ -118,17 +138,32 @@ impl MeasuredProcess {
     }
 }
 
+/// Runs a command on the cluster whose data folder is `data` in a home folder.
+pub(crate) fn control(home: &Path, line: &str) {
+    let output = command_in(home, &["ctl", "--data=data"]).args(line.split(' ')).output_in_time();
+    let output = output.expect("it starts");
+    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
 fn build_command(arguments: &[&str]) -> (Command, TempDir) {
     println!("  kafkarium {}", arguments.join(" "));
     let home = tempfile::tempdir().expect("a folder");
+    (command_in(home.path(), arguments), home)
+}
+
+fn command_in(home: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(program_path());
+    command.args(arguments).env_clear().env("HOME", home).env("XDG_RUNTIME_DIR", home);
+    command.current_dir(home);
     command
-        .args(arguments)
-        .env_clear()
-        .env("HOME", home.path())
-        .env("XDG_RUNTIME_DIR", home.path());
-    command.current_dir(home.path());
-    (command, home)
+}
+
+/// The space of a file, or of all files below a folder. One that is removed meanwhile has none.
+fn allocated_bytes(path: &Path) -> u64 {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| allocated_bytes(&entry.path())).sum(),
+        Err(_) => path.metadata().map_or(0, |file| file.blocks() * BLOCK_BYTES),
+    }
 }
 
 /// Reads the output as a terminal does, until the program ends.
@@ -148,9 +183,11 @@ struct UsageSample {
     resident_mb: f64,
     /// Since the start.
     cpu_s: f64,
+    /// Since the start.
+    written_mb: f64,
 }
 
-/// The memory and processor time of a process over a run.
+/// The memory, processor time and disk writes of a process over a run.
 pub(crate) struct UsageSamples {
     samples: Vec<UsageSample>,
     peak_mb: f64,
@@ -162,12 +199,21 @@ impl UsageSamples {
         self.peak_mb
     }
 
-    /// The mean use of the processor, in percent of one core. The first tenth of the run has the
-    /// start, and does not count.
+    /// The mean use of the processor, in percent of one core.
     pub(crate) fn cpu_percent(&self) -> f64 {
+        100.0 * self.rate_per_second(|sample| sample.cpu_s)
+    }
+
+    /// The mean rate of writes to disks.
+    pub(crate) fn written_mb_per_minute(&self) -> f64 {
+        60.0 * self.rate_per_second(|sample| sample.written_mb)
+    }
+
+    /// The mean rate of a counter. The first tenth of the run has the start, and does not count.
+    fn rate_per_second(&self, counter: fn(&UsageSample) -> f64) -> f64 {
         let first = &self.samples[self.samples.len() / 10];
         let last = &self.samples[self.samples.len() - 1];
-        100.0 * (last.cpu_s - first.cpu_s) / (last.at_s - first.at_s)
+        (counter(last) - counter(first)) / (last.at_s - first.at_s)
     }
 
     /// The slope of resident memory in the last third of the run, by least squares.
