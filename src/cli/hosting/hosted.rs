@@ -39,8 +39,6 @@ pub(crate) struct LiveClusterWithServers {
     default_compatibility: Option<(Arc<SchemaRegistry>, CompatibilityLevel)>,
     /// The commands of `--init`, and how they reach the cluster.
     init: Option<(InitFile, InitTarget)>,
-    /// Whether [`LiveClusterWithServers::initialize`] has users, topics or commands.
-    pub needs_initialization: bool,
     /// The shell command that makes later commands reach this cluster, if they would reach another
     /// program on the default port.
     pub export_line: Option<String>,
@@ -48,14 +46,16 @@ pub(crate) struct LiveClusterWithServers {
 }
 
 impl LiveClusterWithServers {
-    /// Creates the users and topics, and runs the commands of `--init` unless `shutdown` is set
-    /// meanwhile. The brokers have to be ready. Returns the warnings about topics, which are events
-    /// of the cluster too.
+    /// Restores the preferred leaders, creates the users and topics, and runs the commands of
+    /// `--init` unless `shutdown` is set meanwhile. The brokers have to be ready. Returns the
+    /// warnings about topics, which are events of the cluster too.
     ///
     /// # Errors
     /// Why a user cannot be created, or which command has failed.
     pub(crate) fn initialize(&self, shutdown: &AtomicBool) -> Result<Vec<String>, CliError> {
         self.cluster.wait_for_leaders();
+        self.cluster.restore_preferred_leaders();
+
         // The console stays open after this error, so clients must not wait for ever.
         self.cluster
             .create_users()
@@ -123,9 +123,8 @@ pub(crate) fn start_cluster(
     mut options: ClusterOptions,
 ) -> Result<LiveClusterWithServers, CliError> {
     let init_file = args.init.as_deref().map(InitFile::read).transpose()?;
-    let needs_initialization =
+    options.holds_clients =
         args.has_project(&options) || options.is_secure || !options.users.is_empty();
-    options.holds_clients = needs_initialization;
     let imported = options.registry.clone();
     let keeps_data = options.durability != Durability::Memory;
     let level = imported
@@ -149,7 +148,7 @@ pub(crate) fn start_cluster(
     // Before the brokers start, because one of them may take the default port.
     let export_line = export_line(args, &options, data.folder(), &std::path::absolute(&socket)?);
     let cluster = start_brokers(options, data)?;
-    cluster.set_initializing(needs_initialization);
+    cluster.set_initializing(true);
     let control = bind_control_socket(&socket, cluster.control_socket_api())
         .inspect_err(|_| cluster.shut_down())?;
     let http_server = listener
@@ -183,7 +182,6 @@ pub(crate) fn start_cluster(
         registry,
         default_compatibility,
         init,
-        needs_initialization,
         export_line,
         _control: control,
     })

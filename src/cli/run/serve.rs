@@ -108,8 +108,6 @@ fn serve(
         if _class.is_some() {
             incident::announce(incident, cluster);
         }
-    } else {
-        cluster.spawn_preferred_leader_restore();
     }
     if shutdown.load(Ordering::Acquire) {
         return Ok(());

@@ -146,8 +146,7 @@ impl UpArgs {
             return Err(CliError::failed(format!("the brokers did not become ready: {error}")));
         }
         let is_ready = unready.is_none();
-        let must_announce = ready.is_some() || hosted.needs_initialization;
-        if must_announce && is_ready {
+        if is_ready {
             for warning in hosted.initialize(&shutdown)? {
                 output::print_warning(&warning);
                 warnings.push(warning);
@@ -157,7 +156,6 @@ impl UpArgs {
             }
         }
 
-        cluster.spawn_preferred_leader_restore();
         let mut backend = LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start);
         // A project has topics of its own to show.
         let has_demo = !self.empty && !has_commands;
@@ -175,7 +173,7 @@ impl UpArgs {
         let ended = thread::scope(|scope| {
             // Dropped with the console, however that ends.
             let (_open, stopped) = mpsc::channel::<()>();
-            if (must_announce || has_demo) && !is_ready {
+            if !is_ready {
                 let ready = ready.as_ref();
                 scope.spawn(move || announce_when_ready(hosted, ready, has_demo, &stopped));
             }

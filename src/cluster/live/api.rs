@@ -193,7 +193,9 @@ impl ClusterApi for LiveClusterApi {
         check_readiness(&supervisor.host.lock_observer().observer.findings())?;
 
         if self.cluster.is_initializing() {
-            return Err("the users and the commands of --init are not complete".to_owned());
+            return Err("the preferred leaders, the users and the commands of --init are not \
+                        complete"
+                .to_owned());
         }
         Ok(())
     }

@@ -314,7 +314,7 @@ fn a_cluster_that_was_stopped_comes_back_with_its_leaders_where_they_belong() {
     cluster.shut_down();
     drop(cluster);
     let cluster = start(folder.path(), Durability::Process);
-    cluster.spawn_preferred_leader_restore();
+    cluster.restore_preferred_leaders();
     for (partition, leader) in [1, 2, 3].into_iter().enumerate() {
         execute_ok(&cluster, &format!("wait leader orders-{partition} = {leader} --within 60s"));
     }

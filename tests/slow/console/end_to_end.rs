@@ -11,6 +11,58 @@ use crate::support::terminal::PtyTerminal;
 use crate::support::{eventually, kafkarium_command};
 use std::process::Stdio;
 
+/// The number of acknowledged records in the ledger's row.
+fn acknowledged_records(terminal: &PtyTerminal) -> Option<u64> {
+    let (_, row) = terminal.row_with(" records acknowledged")?;
+    let (before, _) = row.split_once(" records acknowledged")?;
+    before.split_whitespace().last()?.replace(',', "").parse().ok()
+}
+
+#[test]
+fn the_default_run_survives_a_failover_and_starts_again_without_a_client_error() {
+    let home = tempfile::tempdir().expect("a folder");
+    let leaders = |terminal: &PtyTerminal| -> Option<Vec<usize>> {
+        (0..6).map(|partition| leader_of(terminal, &format!("orders-{partition}"))).collect()
+    };
+    let preferred = Some(vec![2, 3, 1, 2, 3, 1]);
+    let mut terminal = PtyTerminal::start(up_command(home.path(), &[]), 160, 50);
+    wait_until_healthy(&mut terminal);
+    terminal.wait_until("the first leaders", |terminal| leaders(terminal) == preferred);
+
+    terminal.keys("l");
+    terminal.wait_for_text("K to kill 2");
+    terminal.keys("K");
+    terminal.wait_until("a partition for each survivor", |terminal| {
+        leaders(terminal) == Some(vec![1, 3, 1, 3, 3, 1])
+    });
+
+    terminal.keys("v");
+    terminal.wait_until("the scene with the dead broker", |terminal| {
+        let text = terminal.text();
+        text.contains("v table") && text.to_lowercase().contains("dead")
+    });
+    terminal.keys("v");
+    terminal.wait_for_text("v scene");
+
+    terminal.keys("R");
+    terminal.wait_for_text("✓ in sync after");
+    wait_until_healthy(&mut terminal);
+    terminal.wait_for_text("0 lost   0 duplicated");
+    terminal.keys("q");
+    assert_eq!(terminal.wait_exit(), 0);
+    terminal.assert_restored();
+
+    let mut terminal = PtyTerminal::start(up_command(home.path(), &[]), 160, 50);
+    terminal.wait_until("a thousand records in the second start", |terminal| {
+        let text = terminal.text();
+        assert!(!text.contains(" ERROR ") && !text.contains("warning"), "{text}");
+        text.contains("HEALTHY") && acknowledged_records(terminal) >= Some(1_000)
+    });
+    assert_eq!(leaders(&terminal), preferred);
+    terminal.keys("q");
+    assert_eq!(terminal.wait_exit(), 0);
+}
+
 /// The console is busy with the first pair when the second one arrives: its event library then
 /// forgets a key in some of the turns.
 #[test]

@@ -313,20 +313,52 @@ fn a_client_that_does_not_read_is_not_read_from() {
 fn a_broker_killed_right_after_the_start_does_not_get_its_leaders_back() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    // The restore waits while a replica is out of sync. Broker 4 is no voter, so the quorum
-    // survives the second kill.
+    // The restore waits while the preferred leader is out of sync. Broker 4 is no voter, so the
+    // quorum survives the second kill.
     execute_ok(&cluster, "broker add");
-    execute_ok(&cluster, "topic create orders --assignment 1:2:4");
+    execute_ok(&cluster, "topic create orders --assignment 4:1:2");
     execute_ok(&cluster, "kill 4");
     execute_ok(&cluster, "wait isr orders-0 = 1,2 --within 60s");
-    let restore = cluster.spawn_preferred_leader_restore().expect("a thread");
+    let restore = cluster.restore_preferred_leaders().expect("a thread");
     execute_ok(&cluster, "kill 1");
     execute_ok(&cluster, "wait leader orders-0 = 2 --within 60s");
     execute_ok(&cluster, "start 1");
     execute_ok(&cluster, "start 4");
     execute_ok(&cluster, "wait isr orders-0 = 1,2,4 --within 60s");
 
-    // A restore that had not given up would now elect broker 1, and end after that.
+    // A restore that had not given up would now elect broker 4, and end after that.
     restore.join().expect("no panic");
     execute_ok(&cluster, "expect leader orders-0 = 2");
+}
+
+#[test]
+fn a_running_move_does_not_keep_other_partitions_from_their_preferred_leaders() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Process);
+    execute_ok(&cluster, "broker add");
+    execute_ok(&cluster, "topic create orders --assignment 1:2:3");
+    execute_ok(&cluster, "topic create moved --assignment 2");
+    execute_ok(&cluster, "stop 4");
+    execute_ok(&cluster, "reassign start moved-0 --to 2,4");
+    execute_ok(&cluster, "restart 1");
+    execute_ok(&cluster, "wait isr orders-0 = 1,2,3 --within 60s");
+    execute_ok(&cluster, "wait leader orders-0 = 2 --within 60s");
+
+    cluster.restore_preferred_leaders();
+    execute_ok(&cluster, "wait leader orders-0 = 1 --within 60s");
+    execute_ok(&cluster, "expect isr moved-0 = 2");
+}
+
+#[test]
+fn a_batch_that_only_the_journal_has_can_be_corrupted() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Process);
+    execute_ok(&cluster, "topic create bad --assignment 1:2:3");
+    execute_ok(&cluster, "produce bad --value new");
+    execute_ok(&cluster, "kill 2");
+
+    for id in [1, 2] {
+        let output = execute_ok(&cluster, &format!("disk corrupt {id} --partition bad-0"));
+        assert!(output.contains("the batch of bad-0 at offset 0 is damaged"), "{output}");
+    }
 }
