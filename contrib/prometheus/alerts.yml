@@ -71,6 +71,15 @@ groups:
         annotations:
           summary: "{{ $value }} brokers are up, and there were more within the last hour"
 
+      - alert: KafkaBrokerUnreachable
+        # Only `kafkarium attach` reports this.
+        expr: max by (job, broker) (kafkarium_broker_unreachable) > 0
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "broker {{ $labels.broker }} does not answer the exporter, although the cluster still lists it"
+
       - alert: KafkaConsumerLag
         # A lag that becomes unknown, as without a leader, keeps its last value for as long as the group has its offset.
         expr: |

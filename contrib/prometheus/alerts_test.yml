@@ -10,6 +10,18 @@ tests:
         eval_time: 20m
         exp_samples: []
 
+  - name: a broker that only the exporter cannot reach is not lost
+    interval: 1m
+    input_series:
+      - {series: 'kafka_brokers{job="a"}', values: 3x9 2x10}
+      - {series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="a",broker="1"}', values: 0x20}
+      - {series: 'kafkarium_broker_unreachable{job="a",broker="3"}', values: 0x9 1x10}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="KafkaBrokerUnreachable"}', value: 1}
+
   - name: a controller is active
     interval: 1m
     input_series:

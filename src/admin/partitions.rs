@@ -18,11 +18,13 @@ use kafka_protocol::messages::list_partition_reassignments_response::OngoingTopi
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
 };
+use kafkarium_base::format::format_internal_note;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::topic_names::is_internal;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -234,12 +236,17 @@ pub(super) struct Election {
 
 impl From<Election> for Reply {
     fn from(Election { elected, unchanged }: Election) -> Reply {
-        let message = match elected.len() {
+        let topics = elected.iter().filter_map(|name| Some(name.rsplit_once('-')?.0));
+        let internal = topics.filter(|topic| is_internal(topic)).count();
+        let message = |note: &str| match elected.len() {
             0 => "no election was needed".to_owned(),
             number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
-            number => format!("{} have new leaders.", format_counted_noun(number, "partition")),
+            number => {
+                format!("{}{note} have new leaders.", format_counted_noun(number, "partition"))
+            }
         };
-        Reply::success_with_data(message, json!({"elected": elected, "unchanged": unchanged}))
+        Reply::success_with_data(message(""), json!({"elected": elected, "unchanged": unchanged}))
+            .with_detailed_text(message(&format_internal_note(internal)))
     }
 }
 

@@ -152,6 +152,12 @@ pub fn format_table(heading: &[&str], rows: &[Vec<String>]) -> String {
     std::iter::once(heading).chain(rows).collect::<Vec<_>>().join("\n")
 }
 
+/// What follows a number of partitions that includes some of internal topics: ` (50 internal)`.
+/// Empty if it includes none.
+pub fn format_internal_note(internal: usize) -> String {
+    if internal == 0 { String::new() } else { format!(" ({internal} internal)") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

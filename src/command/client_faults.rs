@@ -46,9 +46,12 @@ pub enum ClientFaultCommand {
         /// The group
         #[arg(value_name = "GROUP")]
         group: String,
-        /// The member id; * at its end stands for any text
+        /// The member's name or id; * at the end of an id stands for any text
         #[arg(value_name = "MEMBER", default_value = "*")]
         member: String,
+        /// The end of its id as it is shown after the name, such as …7540
+        #[arg(value_name = "ID", value_parser = parse_id_end)]
+        id_end: Option<String>,
     },
     /// Count the requests of clients, by API
     Requests {
@@ -165,6 +168,13 @@ pub fn matches_id(pattern: &str, id: &str) -> bool {
     pattern.strip_suffix('*').map_or(pattern == id, |prefix| id.starts_with(prefix))
 }
 
+fn parse_id_end(word: &str) -> Result<String, &'static str> {
+    match kafkarium_base::groups::parse_member_id_end(word) {
+        Some(_) => Ok(word.to_owned()),
+        None => Err("expected the end of a member id, such as …7540 or ...7540"),
+    }
+}
+
 impl ClientFaultCommand {
     pub(crate) fn to_line(&self) -> CommandLine {
         let unless_all = |line: CommandLine, pattern: &str| {
@@ -185,7 +195,10 @@ impl ClientFaultCommand {
                 .arg(client)
                 .optional_flag("--broker", broker.as_ref()),
             ClientFaultCommand::Rebalance { group } => CommandLine::new("rebalance").arg(group),
-            ClientFaultCommand::Evict { group, member } => {
+            ClientFaultCommand::Evict { group, member, id_end: Some(end) } => {
+                CommandLine::new("evict").arg(group).arg(member).arg(end)
+            }
+            ClientFaultCommand::Evict { group, member, id_end: None } => {
                 unless_all(CommandLine::new("evict").arg(group), member)
             }
             ClientFaultCommand::Requests { client } => {

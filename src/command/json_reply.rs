@@ -40,7 +40,7 @@ pub struct CommandReplyJson {
 impl From<Reply> for CommandReplyJson {
     fn from(reply: Reply) -> CommandReplyJson {
         match reply {
-            Reply::Done { text, data, warnings } => {
+            Reply::Done { text, data, warnings, .. } => {
                 CommandReplyJson { ok: true, text, data, warnings, ..CommandReplyJson::default() }
             }
             Reply::Failed { reason, exit_code, error_code, partial } => {

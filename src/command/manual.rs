@@ -96,7 +96,7 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ),
     (
         "lag billing < 10",
-        "the lag of a consumer group; a lower bound while an assigned partition has records and no commit",
+        "the lag of a consumer group; a lower bound while a partition of its topics has records and no commit",
     ),
     (
         "expired billing = 0",

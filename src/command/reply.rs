@@ -58,6 +58,9 @@ pub enum Reply {
         /// Where the command may not have done what its user meant. A shell prints them to standard
         /// error, and lessons do not compare them.
         warnings: Vec<String>,
+        /// What lessons and the simulator's trace have instead of `text`, if that has details
+        /// which existing lessons lack.
+        compared_text: Option<String>,
     },
     /// It failed and nothing changed, or the reason says what did.
     Failed {
@@ -89,7 +92,18 @@ impl Reply {
 
     /// A successful reply with a text and the same content as JSON.
     pub fn success_with_data(text: impl Into<String>, data: Value) -> Reply {
-        Reply::Done { text: text.into(), data, warnings: Vec::new() }
+        Reply::Done { text: text.into(), data, warnings: Vec::new(), compared_text: None }
+    }
+
+    /// Shows a more detailed text for a successful reply. Lessons keep comparing the present one.
+    #[must_use]
+    pub fn with_detailed_text(mut self, detailed: String) -> Reply {
+        if let Reply::Done { text, compared_text, .. } = &mut self
+            && *text != detailed
+        {
+            *compared_text = Some(std::mem::replace(text, detailed));
+        }
+        self
     }
 
     /// Adds warnings to a successful reply.

@@ -459,6 +459,8 @@ pub struct ReplicaStateReport {
     pub high_watermark: i64,
     /// Where consumers with read_committed stop.
     pub last_stable_offset: i64,
+    /// No batch from this offset on belongs to a transaction; `None` if that is not known.
+    pub transactional_end: Option<i64>,
     /// The size of the log, in bytes.
     pub size_bytes: u64,
     /// The newest leader epochs of the log with their first offsets, the oldest first. Empty if

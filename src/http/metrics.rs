@@ -127,7 +127,7 @@ fn write_per_broker<T: Display>(
     out: &mut MetricSampleWriter,
     value: impl Fn(&BrokerReport) -> Option<T>,
 ) {
-    for broker in source.report.brokers.iter().filter(|broker| broker.is_up) {
+    for broker in source.report.brokers.iter().filter(is_broker_active) {
         out.add_if_known(&[&broker.id], value(broker));
     }
 }
@@ -201,6 +201,11 @@ fn is_broker_up(broker: &&BrokerReport) -> bool {
     broker.is_up
 }
 
+/// Whether its cluster counts a broker as active, also if it does not answer this machine.
+fn is_broker_active(broker: &&BrokerReport) -> bool {
+    broker.is_up || broker.is_only_listed
+}
+
 /// Every metric there is.
 pub static METRICS: &[PrometheusMetric] = &[
     define_gauge("kafka_brokers", &[], "Brokers that are up", |seen, out| {
@@ -218,6 +223,12 @@ pub static METRICS: &[PrometheusMetric] = &[
                 );
             }
         },
+    ),
+    define_gauge(
+        "kafkarium_broker_unreachable",
+        BROKER_LABELS,
+        "1 for a broker that an attached cluster lists, and that does not answer this machine",
+        |seen, out| write_per_broker(seen, out, |broker| Some(u8::from(broker.is_unreachable))),
     ),
     define_gauge("kafka_topic_partitions", &["topic"], "Partitions of a topic", |seen, out| {
         for topic in seen.report.topics() {
@@ -503,7 +514,7 @@ pub static METRICS: &[PrometheusMetric] = &[
                 .report
                 .brokers
                 .iter()
-                .filter(is_broker_up)
+                .filter(is_broker_active)
                 .any(|broker| Some(broker.id) == seen.report.controller);
             if !is_listed {
                 // The controller is not a running broker.
@@ -542,24 +553,24 @@ pub static METRICS: &[PrometheusMetric] = &[
     define_gauge(
         "kafka_controller_kafkacontroller_activebrokercount",
         BROKER_LABELS,
-        "Brokers that are up",
+        "Brokers that are up, or that an attached cluster lists",
         |seen, out| {
             write_metadata_value(
                 seen,
                 out,
-                seen.report.brokers.iter().filter(is_broker_up).count(),
+                seen.report.brokers.iter().filter(is_broker_active).count(),
             );
         },
     ),
     define_gauge(
         "kafka_controller_kafkacontroller_fencedbrokercount",
         BROKER_LABELS,
-        "Brokers that are not up",
+        "Brokers that are not active",
         |seen, out| {
             write_metadata_value(
                 seen,
                 out,
-                seen.report.brokers.iter().filter(|broker| !broker.is_up).count(),
+                seen.report.brokers.iter().filter(|broker| !is_broker_active(broker)).count(),
             );
         },
     ),

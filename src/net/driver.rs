@@ -165,6 +165,12 @@ impl<M: Client> TcpClientDriver<M> {
                 .sum::<u64>()
     }
 
+    /// Bytes received on the connections that are still being set up.
+    pub fn setup_bytes(&self) -> u64 {
+        let opening = self.connections.values().filter(|connection| connection.opened.is_none());
+        opening.map(|connection| connection.activity.received_bytes()).sum()
+    }
+
     /// Whether a login waits for its token.
     pub fn awaits_token(&self) -> bool {
         self.connections.values().any(|connection| connection.activity.awaits_token())

@@ -10,6 +10,7 @@ use crate::client_identity::ConnectionIdentity;
 use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{CLIENTS, Link};
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::response_errors::{
@@ -114,6 +115,24 @@ impl ClientErrorLog {
             },
             now,
         );
+    }
+
+    /// Counts a request in a version that is not served. Returns whether it begins a series.
+    pub fn record_unsupported_version(
+        &mut self,
+        client: &str,
+        api: ApiKey,
+        version: i16,
+        now: Instant,
+    ) -> bool {
+        let request = format!("{} version {version}", api.name());
+        let key = ClientErrorKey {
+            client: to_name(client),
+            kind: ClientErrorKind::UnsupportedVersion,
+            resource: ClientErrorResource::Request(request.into()),
+        };
+        self.record(ResponseError { key, partition: None }, now);
+        self.series.last().is_some_and(|newest| newest.count == 1)
     }
 
     /// Measures a frame between a broker and a client.

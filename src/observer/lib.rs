@@ -4,7 +4,8 @@
 //! `observation/` has a part for the state of each subject, and readers that build the views from
 //! them. `observation/diagnosis/` finds causes without reading the injected faults. `meter.rs`
 //! measures every rate, `client_errors.rs` counts the errors in responses, and `pipelines/` derives
-//! the graph of applications and topics.
+//! the graph of applications and topics. `subscriptions.rs` remembers the topics of groups whose
+//! members have left.
 //!
 //! Not here: the types of the views (`view`), drawing (`tui`), and the sources of the data
 //! (`cluster`).
@@ -21,3 +22,4 @@ pub mod observation;
 mod once;
 pub mod pipelines;
 pub mod rules;
+pub mod subscriptions;

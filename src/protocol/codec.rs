@@ -321,6 +321,25 @@ fn encode_versioned(
     Ok(vec![topic_ids::placeholders_to_ids(&named, schema)?])
 }
 
+/// Reads the client id of a request header.
+fn take_client_id(rest: &mut &[u8]) -> Result<Option<String>, &'static str> {
+    // A negative length stands for null.
+    let length = rest.try_get_i16().map_err(|_| "cut short")?;
+    let Ok(length) = usize::try_from(length) else { return Ok(None) };
+
+    let text = rest.split_off(..length).ok_or("the client id is cut short")?;
+    let text = std::str::from_utf8(text).map_err(|_| "the client id is not UTF-8")?;
+    Ok(Some(text.to_owned()))
+}
+
+/// The client id of a request, even if its version is not supported.
+pub fn peek_client_id(frame: &[u8]) -> Option<String> {
+    /// The API key, the version and the correlation id come first.
+    const CLIENT_ID_POSITION: usize = 8;
+
+    take_client_id(&mut frame.get(CLIENT_ID_POSITION..)?).ok()?
+}
+
 /// Reads a request's header, and returns where its body starts.
 ///
 /// # Errors
@@ -342,18 +361,7 @@ pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), Reque
         return Err(RequestDecodeError::UnsupportedVersion { api, version, correlation_id });
     }
 
-    // A negative length stands for null.
-    let length = rest.try_get_i16().map_err(truncated)?;
-    let client_id = match usize::try_from(length) {
-        Err(_) => None,
-        Ok(length) => {
-            let text =
-                rest.split_off(..length).ok_or_else(|| malformed("the client id is cut short"))?;
-            let text =
-                std::str::from_utf8(text).map_err(|_| malformed("the client id is not UTF-8"))?;
-            Some(text.to_owned())
-        }
-    };
+    let client_id = take_client_id(&mut rest).map_err(malformed)?;
 
     if request_header_version(api, version) >= 2 {
         skip_tagged_fields(&mut rest).ok_or_else(|| malformed("bad tagged fields"))?;

@@ -15,6 +15,8 @@ pub enum ClientErrorKind {
     /// A TLS handshake has failed. The reason is a clause about the client:
     /// `it speaks no TLS on a port of TLS`.
     TlsHandshake(Arc<str>),
+    /// A broker has closed the connection, because it does not serve the version of a request.
+    UnsupportedVersion,
 }
 
 /// What a failed request was about.
@@ -24,6 +26,8 @@ pub enum ClientErrorResource {
     Group(Arc<str>),
     Transaction(Arc<str>),
     Broker(BrokerId),
+    /// An API in one version, on any broker: `ListOffsets version 0`.
+    Request(Arc<str>),
 }
 
 /// Identifies a series of errors.
@@ -80,6 +84,7 @@ impl ClientError {
             (ClientErrorResource::Group(group), _) => format!("group {group}"),
             (ClientErrorResource::Transaction(id), _) => format!("transaction {id}"),
             (ClientErrorResource::Broker(broker), _) => format!("broker {broker}"),
+            (ClientErrorResource::Request(request), _) => request.to_string(),
         }
     }
 }
@@ -90,13 +95,17 @@ impl ClientErrorKind {
         match self {
             ClientErrorKind::Response(code) => ErrorCode::from_code(*code).name(),
             ClientErrorKind::TlsHandshake(_) => "TLS handshake failure",
+            ClientErrorKind::UnsupportedVersion => ErrorCode::UnsupportedVersion.name(),
         }
     }
 
     /// Its row in the table of errors; `None` if it has none.
     pub fn known_meaning(&self) -> Option<ClientErrorMeaning> {
-        let ClientErrorKind::Response(code) = self else { return Some(TLS_HANDSHAKE) };
-        let error = ErrorCode::from_code(*code);
+        let error = match self {
+            ClientErrorKind::Response(code) => ErrorCode::from_code(*code),
+            ClientErrorKind::TlsHandshake(_) => return Some(TLS_HANDSHAKE),
+            ClientErrorKind::UnsupportedVersion => return Some(UNSUPPORTED_VERSION),
+        };
         MEANINGS.iter().find(|(errors, _)| errors.contains(&error)).map(|(_, meaning)| *meaning)
     }
 
@@ -111,6 +120,14 @@ const TLS_HANDSHAKE: ClientErrorMeaning = ClientErrorMeaning {
     reason: "The client cannot connect.",
     advice: "Open connections continue. Check the broker's certificate, and the client's \
              truststore and security.protocol.",
+};
+
+const UNSUPPORTED_VERSION: ClientErrorMeaning = ClientErrorMeaning {
+    cause: DiagnosisCause::UnsupportedVersion,
+    severity: ClientErrorSeverity::Final,
+    reason: "Brokers do not serve that version, and close the connection.",
+    advice: "Kafka 4 has removed old versions (KIP-896). Upgrade the client, or correct the \
+             Kafka version in its settings.",
 };
 
 const OTHER_ERROR: ClientErrorMeaning = ClientErrorMeaning {

@@ -211,6 +211,13 @@ pub struct BrokerReport {
     pub state: String,
     /// Whether it answers clients, and is not fenced.
     pub is_up: bool,
+    /// Whether the metadata of an attached cluster lists it as unfenced, although it has not
+    /// answered. It is for the metrics.
+    #[serde(skip)]
+    pub is_only_listed: bool,
+    /// Whether requests to it have failed while it is only listed.
+    #[serde(skip)]
+    pub is_unreachable: bool,
     /// Partitions that it leads.
     pub leaders: u32,
     /// Replicas that it has, led ones included.

@@ -15,7 +15,11 @@ impl TimelineEventKind {
         use TimelineEventKind as Kind;
         let is_of_process = matches!(
             self,
-            Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended | Kind::Resumed
+            Kind::BrokerDied
+                | Kind::BrokerSilent
+                | Kind::BrokerStopped
+                | Kind::Suspended
+                | Kind::Resumed
         );
         let is_of_device = matches!(
             self,

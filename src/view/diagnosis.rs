@@ -80,6 +80,8 @@ pub enum DiagnosisCause {
     SlowClientLink,
     TlsHandshakeFailed,
     LoginFailed,
+    /// A client sends a request in a version that the brokers do not serve.
+    UnsupportedVersion,
     AccessDenied,
     RecordTooLarge,
     InvalidRecord,
@@ -121,6 +123,7 @@ impl DiagnosisCause {
             Cause::SlowClientLink
                 | Cause::TlsHandshakeFailed
                 | Cause::LoginFailed
+                | Cause::UnsupportedVersion
                 | Cause::AccessDenied
                 | Cause::RecordTooLarge
                 | Cause::InvalidRecord
@@ -159,6 +162,7 @@ impl DiagnosisCause {
             DiagnosisCause::NotEnoughReplicas => "writes refused",
             DiagnosisCause::TlsHandshakeFailed => "TLS fails",
             DiagnosisCause::LoginFailed => "login fails",
+            DiagnosisCause::UnsupportedVersion => "version refused",
             DiagnosisCause::AccessDenied => "access denied",
             DiagnosisCause::RecordTooLarge => "too large",
             DiagnosisCause::InvalidRecord => "invalid record",

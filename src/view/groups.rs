@@ -6,7 +6,7 @@
 //! Not here: the display.
 
 use super::{BrokerId, DiagnosisCause, Measured, PartitionName};
-use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordRange, lag};
+use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordRange, lag, member_label};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -149,7 +149,7 @@ pub struct GroupSummary {
     pub trend: GroupLagTrend,
     /// The records that wait for a commit in the topics that it still reads.
     pub waiting_records: Option<u64>,
-    /// Why its lag grows, if that is certain.
+    /// Why its lag grows if that is certain, or that its coordinator is unreachable.
     pub cause: Option<DiagnosisCause>,
 }
 
@@ -204,6 +204,14 @@ pub struct StuckGroup {
     pub stalled_ms: u64,
     /// How many records wait there.
     pub behind: u64,
+    /// The group subscribes to their topic, but has assigned them to no member.
+    pub is_unassigned: bool,
+}
+
+impl StuckGroup {
+    /// The usual cause of unassigned partitions, as a sentence.
+    pub const UNASSIGNED_CAUSE: &str = "Consumers find new partitions only when they refresh their \
+                                        metadata, by default every 5 minutes.";
 }
 
 /// What a group is doing. Classic groups prepare and complete a rebalance, those of KIP-848 assign
@@ -329,27 +337,26 @@ impl GroupMember {
         self.session_timeout_ms > 0
     }
 
-    /// Its name for people: its instance id, or its client id with the start of the unique part of
-    /// its member id.
+    /// Its name for people: its instance id, or its client id with the end of its member id.
     pub fn label(&self) -> String {
-        if let Some(instance) = &self.instance {
-            return instance.to_string();
+        match &self.instance {
+            Some(instance) => instance.to_string(),
+            // A paused consumer that has left its group has a row, and no id.
+            None if self.id.is_empty() => self.client.to_string(),
+            None => member_label(&self.client, &self.id),
         }
-
-        let is_of_broker =
-            self.id.strip_prefix(&*self.client).is_some_and(|id| id.starts_with('-'));
-        // A member that chooses its own id takes a UUID, or a name.
-        let is_name = !is_of_broker && self.id.len() < ENCODED_UUID;
-        let own = if is_name { self.id.to_string() } else { short_member_id(&self.id) };
-        if self.client.is_empty() { own } else { format!("{} {own}", self.client) }
     }
 }
 
-/// The length of a UUID in base 64.
-const ENCODED_UUID: usize = 22;
+/// Whether a word looks like a UUID in base 64, which clients choose as their id with KIP-848.
+fn is_encoded_uuid(word: &str) -> bool {
+    const LENGTH: usize = 22;
 
-fn short_member_id(id: &str) -> String {
-    id.rsplit('-').next().unwrap_or(id).chars().take(4).collect()
+    // The last character has only two bits of the UUID.
+    word.len() == LENGTH
+        && word.ends_with(['A', 'Q', 'g', 'w'])
+        && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_+/".contains(&byte))
+        && word.bytes().any(|byte| byte.is_ascii_uppercase())
 }
 
 /// Shortens the ids of members in a sentence as [`GroupMember::label`] does.
@@ -358,6 +365,10 @@ pub fn shorten_member_ids(text: &str) -> String {
     const UUID: usize = 36;
 
     let shortened = |word: &str| {
+        if text.starts_with(word) && is_encoded_uuid(word) {
+            return Some(member_label("member", word));
+        }
+
         let (client, id) = word.split_at_checked(word.len().checked_sub(UUID)?)?;
         let is_id = id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
         if !is_id {
@@ -366,9 +377,9 @@ pub fn shorten_member_ids(text: &str) -> String {
 
         if client.is_empty() {
             // The ids of members in KIP-848 do not contain the client id.
-            return Some(format!("member {}", short_member_id(id)));
+            return Some(member_label("member", id));
         }
-        Some(format!("{} {}", client.strip_suffix('-')?, short_member_id(id)))
+        Some(member_label(client.strip_suffix('-')?, id))
     };
 
     let words = text.split(' ').map(|word| shortened(word).unwrap_or_else(|| word.to_owned()));
@@ -418,12 +429,14 @@ impl GroupDetail {
         self.other_kind.is_none() || self.assignor.is_some()
     }
 
-    /// The partitions whose member makes no progress although records wait, the longest wait first.
+    /// The partitions without progress although records wait, the longest wait first.
     /// The time before the group became stable does not count.
     pub fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartitionView> {
         let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
         let is_stalled = |one: &&GroupPartitionView| {
-            one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new
+            (one.owner.is_some() || one.committed.is_none())
+                && one.stalled_ms >= STUCK_AFTER_MS
+                && !is_new
         };
         let mut stalled: Vec<&GroupPartitionView> =
             self.partitions.iter().filter(is_stalled).collect();
@@ -437,14 +450,17 @@ impl GroupDetail {
             return None;
         }
 
-        let stalled = self.stalled_partitions(now_ms);
-        let worst = stalled.first()?;
+        let mut stalled = self.stalled_partitions(now_ms);
+        let worst = *stalled.first()?;
+        let is_unassigned = worst.owner.is_none();
+        stalled.retain(|one| one.owner.is_none() == is_unassigned);
         Some(StuckGroup {
             name: Arc::clone(&self.name),
             partition: worst.name.clone(),
             partitions: stalled.len(),
             stalled_ms: worst.stalled_ms,
             behind: stalled.iter().filter_map(|one| one.lag().value()).sum(),
+            is_unassigned,
         })
     }
 }
@@ -488,9 +504,10 @@ mod tests {
         let id = "31834560-f924-4b1a-9c1e-28b07aaabbaf";
         assert_eq!(
             shorten_member_ids(&format!("billing-{id} was silent")),
-            "billing 28b0 was silent"
+            "billing …bbaf was silent"
         );
-        assert_eq!(shorten_member_ids(&format!("{id} joined")), "member 28b0 joined");
+        assert_eq!(shorten_member_ids(&format!("{id} joined")), "member …bbaf joined");
+        assert_eq!(shorten_member_ids("MYNFYPkkSxqcHiiweqq7rw left"), "member …q7rw left");
         assert_eq!(shorten_member_ids("coordinator moved 2 → 3"), "coordinator moved 2 → 3");
     }
 
@@ -502,11 +519,11 @@ mod tests {
         };
         assert_eq!(
             label("billing", "billing-31834560-f924-4b1a-9c1e-28b07aaabbaf"),
-            "billing 28b0"
+            "billing …bbaf"
         );
-        assert_eq!(label("", "-31834560-f924-4b1a-9c1e-28b07aaabbaf"), "28b0");
-        assert_eq!(label("", "sharers-10-1"), "sharers-10-1");
-        assert_eq!(label("reports", "left"), "reports left");
+        assert_eq!(label("", "-31834560-f924-4b1a-9c1e-28b07aaabbaf"), "…bbaf");
+        assert_eq!(label("", "sharers-10-1"), "…10-1");
+        assert_eq!(label("reports", "left"), "reports …left");
     }
 
     fn blank() -> GroupMember {

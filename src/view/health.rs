@@ -16,6 +16,8 @@ pub struct HealthSummary {
     pub last_outage: Option<OutageSummary>,
     /// The steps of the last broker that failed, however long ago.
     pub failover: Option<FailoverSteps>,
+    /// The brokers that do not answer an attached console, although their cluster lists them.
+    pub silent_brokers: Vec<SilentBroker>,
     /// Brokers that are back and catching up.
     pub catching_up: Vec<BrokerCatchUpView>,
     /// The worst partitions, a few of each severity except `Healthy`, worst first. Those without a
@@ -283,4 +285,29 @@ pub struct UnreadableRecords {
     /// The offsets between high watermark and log end, over the users' partitions, or else over the
     /// internal ones.
     pub records: u64,
+}
+
+impl HealthSummary {
+    /// Whether a broker is one of the [`HealthSummary::silent_brokers`].
+    pub fn is_only_silent(&self, id: BrokerId) -> bool {
+        self.silent_brokers.iter().any(|silent| silent.broker == id)
+    }
+}
+
+/// A broker that does not answer this machine, and that current metadata lists as unfenced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SilentBroker {
+    pub broker: BrokerId,
+    /// The partitions that it leads by that metadata.
+    pub leaders: PartitionCount,
+}
+
+impl SilentBroker {
+    /// Both facts in a sentence.
+    pub fn sentence(self) -> String {
+        format!(
+            "Broker {} does not answer this machine; the cluster still lists it, and it leads {}.",
+            self.broker, self.leaders
+        )
+    }
 }

@@ -85,8 +85,8 @@ pub use groups::{
 pub use health::{
     BrokerCatchUpView, CommitBeyondLogEnd, CommitStall, DiskRecordLossView, FailoverSteps,
     GroupsWithoutCoordinator, HealthSummary, LONG_TRANSACTION_MS, LeaderCandidates,
-    LongTransaction, LostRecords, OutageSummary, StaleLeader, ThrottledClient, UncleanElection,
-    UnhealthyPartition, UnreadableRecords, VoterShortage,
+    LongTransaction, LostRecords, OutageSummary, SilentBroker, StaleLeader, ThrottledClient,
+    UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 pub use kafkarium_client::sasl::NewScramCredential;
 pub use kafkarium_command::time::LocalTimeZone;
@@ -700,6 +700,8 @@ pub enum TimelineEventKind {
     Access,
     /// The same step does harm on Apache Kafka.
     KafkaDiffers,
+    /// A broker does not answer an attached console, and nothing else shows that it is down.
+    BrokerSilent,
 }
 
 impl TimelineEventKind {
@@ -707,6 +709,7 @@ impl TimelineEventKind {
     pub fn name(self) -> &'static str {
         match self {
             TimelineEventKind::BrokerDied => "broker_died",
+            TimelineEventKind::BrokerSilent => "broker_silent",
             TimelineEventKind::BrokerStopped => "broker_stopped",
             TimelineEventKind::BrokerStarting => "broker_starting",
             TimelineEventKind::BrokerUp => "broker_up",

@@ -17,9 +17,11 @@ use kafka_protocol::messages::{
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag};
+use kafkarium_base::groups::{
+    LagWithoutCommit, NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag,
+};
 use kafkarium_client::DestinationBroker;
-use kafkarium_protocol::consumer_protocol::decode_assignment;
+use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, streams};
@@ -164,6 +166,7 @@ fn from_streams_member(
     MemberDescription {
         assigned,
         tasks,
+        subscribed: Vec::new(),
         id: member.member_id.to_string(),
         instance_id: member.instance_id.map(|id| id.to_string()),
         client_id: member.client_id.to_string(),
@@ -223,7 +226,10 @@ pub(super) fn from_classic_member(
     member: classic::DescribedGroupMember,
     is_consumers: bool,
 ) -> MemberDescription {
+    let subscription =
+        if is_consumers { decode_subscription(member.member_metadata) } else { None };
     MemberDescription {
+        subscribed: subscription.map(|subscription| subscription.topics).unwrap_or_default(),
         id: member.member_id.to_string(),
         instance_id: member.group_instance_id.map(|id| id.to_string()),
         client_id: member.client_id.to_string(),
@@ -257,6 +263,7 @@ pub(super) fn from_consumer_member(member: newer::Member) -> MemberDescription {
     }
     MemberDescription {
         assigned,
+        subscribed: member.subscribed_topic_names.iter().map(|name| name.to_string()).collect(),
         id: member.member_id.to_string(),
         instance_id: member.instance_id.map(|id| id.to_string()),
         client_id: member.client_id.to_string(),
@@ -288,35 +295,56 @@ pub(crate) fn describe(
     Ok(GroupReport { name: name.to_owned(), coordinator, group, partitions })
 }
 
-/// The partitions that have an offset or a member. `lag_of` gets a partition and the ends of all.
+/// The partitions that have an offset, a member, or records that no member reads. `lag_of` gets a
+/// partition and the ends of all.
 fn fetch_progress(
     group: &GroupDescription,
     offsets: &OffsetsByPartition,
     lag_of: impl Fn(&(String, i32), &OffsetsByPartition) -> Option<i64>,
     transport: &mut dyn Transport,
 ) -> Vec<PartitionProgress> {
-    let mut readers: BTreeMap<&(String, i32), Vec<String>> =
-        offsets.keys().map(|at| (at, Vec::new())).collect();
+    let mut readers: BTreeMap<(String, i32), Vec<String>> =
+        offsets.keys().map(|at| (at.clone(), Vec::new())).collect();
     for member in &group.members {
         for at in &member.assigned {
-            readers.entry(at).or_default().push(member.id.clone());
+            readers.entry(at.clone()).or_default().push(member.id.clone());
         }
     }
 
+    let subscribed = BTreeSet::from_iter(group.members.iter().flat_map(MemberDescription::topics));
+    let committed = BTreeSet::from_iter(offsets.keys().map(|(topic, _)| topic));
     let mut ends = OffsetsByPartition::new();
-    for topic in BTreeSet::from_iter(readers.keys().map(|(topic, _)| topic)) {
+    for &topic in subscribed.union(&committed) {
         // The end of a deleted topic is unknown: the rest is still useful.
         let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
         let latest = topics::list_offsets(&found, topics::LATEST, transport);
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
+        if !subscribed.contains(topic) || group.protocol_type == SHARE_GROUP_TYPE {
+            continue;
+        }
+
+        let all = found.partitions.iter().map(|part| (topic.clone(), part.partition_index));
+        let unassigned: Vec<_> =
+            all.filter(|at| !readers.contains_key(at) && ends.get(at) != Some(&0)).collect();
+        if unassigned.is_empty() {
+            continue;
+        }
+
+        let starts = topics::list_offsets(&found, topics::EARLIEST, transport);
+        for at in unassigned {
+            let records = starts.get(&at.1).zip(ends.get(&at)).map(|(start, end)| *start..*end);
+            if LagWithoutCommit::of(records, || None) == LagWithoutCommit::Unknown {
+                readers.insert(at, Vec::new());
+            }
+        }
     }
 
     let partitions = readers.into_iter().map(|(at, member_ids)| PartitionProgress {
         topic: at.0.clone(),
         partition: at.1,
-        offset: offsets.get(at).copied(),
-        end: ends.get(at).copied(),
-        lag: lag_of(at, &ends),
+        offset: offsets.get(&at).copied(),
+        end: ends.get(&at).copied(),
+        lag: lag_of(&at, &ends),
         member_ids,
     });
     partitions.collect()

@@ -2,14 +2,14 @@
 
 use crate::format_if_known;
 use kafkarium_base::format::{format_counted_noun, format_table};
-use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_base::groups::{
+    NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, member_label,
+};
 use kafkarium_command::Reply;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// This much of an id distinguishes members with the same name.
-const ID_CHARS: usize = 4;
 /// The protocol type whose assignments can be read.
 pub(super) const CONSUMER: &str = "consumer";
 
@@ -19,7 +19,7 @@ pub struct GroupReport {
     pub(super) name: String,
     pub(super) coordinator: BrokerId,
     pub(super) group: GroupDescription,
-    /// Those with an offset or a member, in their order.
+    /// Those with an offset, a member, or records that no member reads, in their order.
     pub partitions: Vec<PartitionProgress>,
 }
 
@@ -64,11 +64,18 @@ pub(super) struct MemberDescription {
     pub(super) host: String,
     pub(super) epoch: Option<i32>,
     pub(super) assigned: Vec<(String, i32)>,
+    /// The topics that it has named, if it is a consumer.
+    pub(super) subscribed: Vec<String>,
     /// Its tasks, in a group of Kafka Streams.
     pub(super) tasks: Vec<String>,
 }
 
 impl MemberDescription {
+    /// The topics that it subscribes to or reads, with repetitions.
+    pub(super) fn topics(&self) -> impl Iterator<Item = &String> {
+        self.subscribed.iter().chain(self.assigned.iter().map(|(topic, _)| topic))
+    }
+
     pub(super) fn name(&self) -> &str {
         self.instance_id.as_deref().unwrap_or(&self.client_id)
     }
@@ -84,8 +91,7 @@ fn display_name(member: &MemberDescription, members: &[MemberDescription]) -> St
     if members.iter().filter(|other| other.name() == member.name()).count() == 1 {
         return member.name().to_owned();
     }
-    let from = member.id.char_indices().rev().nth(ID_CHARS - 1).map_or(0, |(at, _)| at);
-    format!("{} …{}", member.name(), &member.id[from..])
+    member_label(member.name(), &member.id)
 }
 
 fn format_heading(name: &str, group: &GroupDescription, coordinator: BrokerId) -> String {

@@ -8,12 +8,13 @@ use super::description::{CONSUMER, MemberDescription};
 use super::listed_group::{GroupActivity, ListedGroup, TotalLag};
 use super::{OffsetsByPartition, describe, fetch_committed, share_groups, to_group_id};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId, ConsumerGroupDescribeRequest, DescribeGroupsRequest,
     ListOffsetsRequest, OffsetFetchRequest,
 };
-use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, lag};
+use kafkarium_base::groups::{LagWithoutCommit, NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, lag};
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::{ClientRequestError, DestinationBroker};
 use kafkarium_protocol::codec::{Request, Response};
@@ -71,21 +72,26 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
         }
     }
 
-    let assigned = found.members.values().flatten().flat_map(|member| &member.assigned);
-    let read: BTreeSet<&(String, i32)> =
-        found.offsets.values().flat_map(BTreeMap::keys).chain(assigned).collect();
-    let ends = fetch_ends(&read, transport);
+    let all_topics = fetch_all_topics(transport);
+    let uncommitted = found.partitions_without_commit(&all_topics);
+    let committed = found.offsets.values().flat_map(BTreeMap::keys);
+    let read = committed.chain(uncommitted.values().flatten()).collect();
+    let ends = fetch_log_offsets(&read, &all_topics, topics::LATEST, transport);
+
+    let written = uncommitted.values().flatten().filter(|at| ends.get(*at) > Some(&0)).collect();
+    let starts = fetch_log_offsets(&written, &all_topics, topics::EARLIEST, transport);
+    let may_be_unread = |at: &(String, i32)| {
+        let records = ends.get(at).map(|end| starts.get(at).copied().unwrap_or(0)..*end);
+        // A client cannot find out where a consumer has begun.
+        LagWithoutCommit::of(records, || None) == LagWithoutCommit::Unknown
+    };
+
     for (name, offsets) in &found.offsets {
         let lags =
             offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
         let mut total = TotalLag::of(lags);
 
-        // The sum misses an assigned partition without a commit, unless that has never had a
-        // record.
-        let members = found.members.get(name).into_iter().flatten();
-        let lacks_commit = members
-            .flat_map(|member| &member.assigned)
-            .any(|partition| !offsets.contains_key(partition) && ends.get(partition) != Some(&0));
+        let lacks_commit = uncommitted.get(name).into_iter().flatten().any(may_be_unread);
         total.is_incomplete |= lacks_commit && total.records.is_some();
         found.lags.insert(name.clone(), total);
     }
@@ -99,6 +105,29 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
 }
 
 impl Measurements {
+    /// For each group, the partitions of its members' topics in which it has no offset.
+    fn partitions_without_commit(
+        &self,
+        all_topics: &[MetadataResponseTopic],
+    ) -> BTreeMap<String, Vec<(String, i32)>> {
+        let partition_counts: BTreeMap<String, usize> = all_topics
+            .iter()
+            .map(|topic| (topics::topic_name_of(topic), topic.partitions.len()))
+            .collect();
+
+        let mut found: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for (group, offsets) in &self.offsets {
+            let members = self.members.get(group).into_iter().flatten();
+            for topic in BTreeSet::from_iter(members.flat_map(MemberDescription::topics)) {
+                let count = partition_counts.get(topic).copied().unwrap_or(0);
+                let all = (0..).take(count).map(|number| (topic.clone(), number));
+                let without_commit = all.filter(|at| !offsets.contains_key(at));
+                found.entry(group.clone()).or_default().extend(without_commit);
+            }
+        }
+        found
+    }
+
     /// Share groups and Streams groups are few, and have requests of their own.
     fn describe_alone(&mut self, group: &ListedGroup, transport: &mut dyn Transport) {
         let ListedGroup { name, coordinator, .. } = group;
@@ -115,7 +144,9 @@ impl Measurements {
             self.offsets.extend(read_offsets(result, &[name], *coordinator, transport));
         } else if let Ok(offsets) = share_groups::fetch_share_offsets(name, *coordinator, transport)
         {
-            let ends = fetch_ends(&offsets.starts.keys().collect(), transport);
+            let read = offsets.starts.keys().collect();
+            let all_topics = fetch_all_topics(transport);
+            let ends = fetch_log_offsets(&read, &all_topics, topics::LATEST, transport);
             let lags = offsets.starts.keys().map(|partition| offsets.lag(partition, &ends));
             self.lags.insert(name.clone(), TotalLag::of(lags.map(|lag| lag?.try_into().ok())));
         }
@@ -207,21 +238,28 @@ fn read_offsets(
     found
 }
 
-/// The high watermarks of those partitions whose leader answers, with one request to each leader.
-fn fetch_ends(
+/// The metadata of all topics; none if the request fails.
+fn fetch_all_topics(transport: &mut dyn Transport) -> Vec<MetadataResponseTopic> {
+    fetch_metadata(None, transport).map(|metadata| metadata.topics).unwrap_or_default()
+}
+
+/// The offsets at a timestamp of those partitions whose leader answers, with one request to each
+/// leader.
+fn fetch_log_offsets(
     wanted: &BTreeSet<&(String, i32)>,
+    all_topics: &[MetadataResponseTopic],
+    timestamp: i64,
     transport: &mut dyn Transport,
 ) -> OffsetsByPartition {
     let mut by_leader: BTreeMap<BrokerId, BTreeMap<String, Vec<ListOffsetsPartition>>> =
         BTreeMap::new();
-    for topic in fetch_metadata(None, transport).map(|metadata| metadata.topics).unwrap_or_default()
-    {
+    for topic in all_topics {
         for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
-            let key = (topics::topic_name_of(&topic), partition.partition_index);
+            let key = (topics::topic_name_of(topic), partition.partition_index);
             if wanted.contains(&key) {
                 let part = ListOffsetsPartition::default()
                     .with_partition_index(key.1)
-                    .with_timestamp(topics::LATEST);
+                    .with_timestamp(timestamp);
                 by_leader
                     .entry(BrokerId(partition.leader_id.0))
                     .or_default()
@@ -243,15 +281,15 @@ fn fetch_ends(
         requests.push((leader, request));
     }
 
-    let mut ends = OffsetsByPartition::new();
+    let mut offsets = OffsetsByPartition::new();
     for (_, result) in transport.send_all_best_effort(requests) {
         let Ok(Response::ListOffsets(response)) = result else { continue };
         for topic in &response.topics {
             let answered = topic.partitions.iter().filter(|part| part.error_code == 0);
-            ends.extend(
+            offsets.extend(
                 answered.map(|part| ((topic.name.to_string(), part.partition_index), part.offset)),
             );
         }
     }
-    ends
+    offsets
 }

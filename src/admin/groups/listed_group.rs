@@ -66,8 +66,8 @@ pub(super) struct GroupActivity {
 pub(super) struct TotalLag {
     /// `None` if no partition has a known lag.
     pub(super) records: Option<u64>,
-    /// The committed offsets, or the end of a partition, are unknown. Or an assigned partition
-    /// has had records, and has no commit.
+    /// The committed offsets, or the end of a partition, are unknown. Or a partition of a
+    /// subscribed topic has records and no commit.
     pub(super) is_incomplete: bool,
 }
 

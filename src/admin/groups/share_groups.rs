@@ -56,6 +56,7 @@ fn from_share_member(member: share_group_describe_response::Member) -> MemberDes
     }
     MemberDescription {
         tasks: Vec::new(),
+        subscribed: Vec::new(),
         assigned,
         id: member.member_id.to_string(),
         instance_id: None,

@@ -23,7 +23,7 @@ pub(crate) struct StatusConnectionArgs {
     #[arg(long, value_name = "N", help_heading = "Connection")]
     #[arg(value_parser = clap::value_parser!(u32).range(attached::BUDGET_RANGE))]
     budget: Option<u32>,
-    /// The timeout for the brokers' responses [default: 5s]
+    /// The timeout for the brokers' responses [default: 5s without progress, at most 30s]
     #[arg(long, value_name = "DURATION", help_heading = "Connection")]
     #[arg(value_parser = kafkarium_command::limits::DURATION.duration_parser())]
     within: Option<Duration>,
@@ -86,7 +86,10 @@ impl StatusConnectionArgs {
             "a broker or the controller has not answered"
         };
         let observe = || {
-            cluster.wait_for_brokers(self.within.unwrap_or(BROKERS_TIMEOUT));
+            match self.within {
+                Some(limit) => cluster.wait_for_brokers_within(limit),
+                None => cluster.wait_for_brokers(BROKERS_TIMEOUT),
+            };
             if options.why {
                 cluster.status_with_diagnosis(options.observe_for)
             } else {

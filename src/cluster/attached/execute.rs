@@ -269,7 +269,8 @@ impl AttachedCluster {
                 let config = self.inner.workload.connection_config("");
                 let cluster_id = config.identity.id().map(str::to_owned);
                 let host = HostIdentity { host_kind: HostKind::Attached, cluster_id };
-                broker_list_reply(&Vec::from_iter(cards.iter().map(Into::into)), &host)
+                let image = self.inner.lock_state().observer.metadata_image().clone();
+                broker_list_reply(&Vec::from_iter(cards.iter().map(Into::into)), &image, &host)
             }
             Command::Wait { predicate, within } => self
                 .with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within)),

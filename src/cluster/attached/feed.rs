@@ -11,7 +11,6 @@ use super::poller::{ClusterPoller, INITIAL_POLL_BROKERS_MAX};
 use super::remote_state::{BROKER_EPOCH, PolledClusterState};
 use crate::remote_state::{ABSENT_MS, PolledQuorum};
 use kafkarium_base::time::Instant;
-use kafkarium_client::ClientRequestErrorKind;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::classic::RebalanceStart;
@@ -21,7 +20,9 @@ use kafkarium_engine::observe::{
     PartitionElectionReason, QuorumRole, ReplicaLogOutline,
 };
 use kafkarium_net::address::format_host_port;
-use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
+use kafkarium_observer::observation::{
+    BrokerContact, ClusterTime, HostEventDescription, Observer, PolledBrokerStatus,
+};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
     AttachedClusterDataKind, BrokerState, TimelineEventKind as TimelineKind, ViewTimeMode,
@@ -195,16 +196,11 @@ impl PolledClusterEventEmitter {
         self.report_snapshots(poller, observer, &updated, now_ms);
         observer.set_without_quotas(poller.remote.is_without_quotas);
 
-        let is_down = |id| {
-            self.states
-                .get(&id)
-                .is_some_and(|state| state.is_dead() || *state == BrokerState::Suspended)
-        };
-        if poller.remote.has_lost_controller(now_ms, is_down)
-            && self.election_ms.is_none_or(|at_ms| now_ms >= at_ms + ELECTION_EVIDENCE_MS)
-        {
+        if self.is_controller_missing(poller, now_ms) {
             observer.on_controller_missing(self.controller.map(|(id, _)| id));
         }
+        // What was reported above can show that the controller is missing, or is back.
+        self.report_broker_statuses(poller, observer);
 
         for broker in updated {
             if let Some(disk) = poller.remote.disks.get(&broker) {
@@ -223,6 +219,34 @@ impl PolledClusterEventEmitter {
         if has_changed {
             poller.remote.prune_stale_replicas();
             poller.poll_faster_temporarily(now_ms);
+        }
+    }
+
+    fn is_controller_missing(&self, poller: &ClusterPoller, now_ms: u64) -> bool {
+        let is_down = |id| {
+            self.states
+                .get(&id)
+                .is_some_and(|state| state.is_dead() || *state == BrokerState::Suspended)
+        };
+        !poller.has_lost_contact()
+            && poller.remote.has_lost_controller(now_ms, is_down)
+            && self.election_ms.is_none_or(|at_ms| now_ms >= at_ms + ELECTION_EVIDENCE_MS)
+    }
+
+    /// Reports for each broker whether it answers, and what the metadata says of it.
+    fn report_broker_statuses(&self, poller: &ClusterPoller, observer: &mut Observer) {
+        let is_confirmed = poller.has_current_metadata() && !observer.is_controller_missing();
+        let brokers = observer.nodes().filter(|(_, is_controller_only)| !is_controller_only);
+
+        for (id, _) in Vec::from_iter(brokers) {
+            let status = PolledBrokerStatus {
+                contact: poller.contact_with(id),
+                listing: poller.listing_of(id, is_confirmed),
+            };
+            // A broker that answers has its place in the quorum in its snapshot.
+            let has_snapshots = self.states.get(&id).is_some_and(BrokerState::is_responsive);
+            let quorum = if has_snapshots { None } else { poller.reported_quorum_status(id) };
+            observer.set_polled_status(id, status, quorum);
         }
     }
 
@@ -325,15 +349,18 @@ impl PolledClusterEventEmitter {
 
     /// Reports which brokers answer.
     fn report_liveness(&mut self, poller: &ClusterPoller, observer: &mut Observer) {
-        let refusing = poller
-            .unresponsive
-            .iter()
-            .filter(|(_, failure)| failure.error.kind == ClientRequestErrorKind::ConnectionRefused);
-        observer.set_refusing_brokers(refusing.map(|(id, _)| *id).collect());
+        let silent = poller.unresponsive.keys().copied();
+        let refusing = silent.filter(|id| poller.contact_with(*id) == BrokerContact::Refuses);
+        observer.set_refusing_brokers(refusing.collect());
+        self.report_broker_statuses(poller, observer);
 
         let members: Vec<(BrokerId, bool)> = observer.nodes().collect();
         for (id, is_controller_only) in members {
-            if let Some(state) = self.changed_state(poller, id, is_controller_only) {
+            let mut state = self.changed_state(poller, id, is_controller_only);
+            if state.is_none() && observer.has_unreported_death(id) {
+                state = polled_broker_state(poller, id);
+            }
+            if let Some(state) = state {
                 self.report_state(poller, observer, id, is_controller_only, state);
             }
         }

@@ -20,6 +20,8 @@ use tokio::runtime::Runtime;
 const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a caller waits for the first view if no broker answers.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// The longest wait for the first view while connections make progress.
+const SLOW_NETWORK_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a caller waits for the first token of a login. Its source fails before that.
 const TOKEN_TIMEOUT: Duration = Duration::from_secs(35);
 /// Kafka's default of `group.min.session.timeout.ms`.
@@ -169,12 +171,27 @@ impl AttachedCluster {
         &self.inner.options.name
     }
 
-    /// Waits until every broker in the metadata has answered once or counts as silent, for `limit`
-    /// at most. Returns false if none has answered.
-    pub fn wait_for_brokers(&self, limit: Duration) -> bool {
+    /// Waits until every broker in the metadata has answered once or counts as silent. It gives up
+    /// when no connection has made progress for `patience`, and on a slow network after 30 s.
+    /// Returns false if no broker has answered.
+    pub fn wait_for_brokers(&self, patience: Duration) -> bool {
+        self.wait_for_first_responses(patience, SLOW_NETWORK_TIMEOUT.max(patience))
+    }
+
+    /// The same for `limit` at most, even while connections make progress.
+    pub fn wait_for_brokers_within(&self, limit: Duration) -> bool {
+        self.wait_for_first_responses(limit, limit)
+    }
+
+    fn wait_for_first_responses(&self, patience: Duration, limit: Duration) -> bool {
         let started_at = Instant::now();
+        let has_stalled = |progress_ms: u64| {
+            let quiet = Duration::from_millis(self.inner.now_ms().saturating_sub(progress_ms));
+            quiet.min(started_at.elapsed()) >= patience
+        };
         let is_known = |observed: &mut AttachedObserverState| {
             observed.coverage.is_complete
+                || has_stalled(observed.coverage.connection_progress_ms)
                 || (observed.coverage.is_unreachable && started_at.elapsed() >= UNREACHABLE_TIMEOUT)
         };
 
@@ -200,6 +217,7 @@ impl AttachedCluster {
 /// Observes the cluster until its last handle is dropped.
 async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDriver<ClusterPoller>) {
     let mut updated_at = None::<Instant>;
+    let mut last_setup_bytes = 0;
     let mut detector = ReplacementDetector::default();
     loop {
         let replacement = detector.poll(&driver).await;
@@ -226,6 +244,16 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDrive
 
                 let mut observed = inner.lock_state();
                 observed.coverage.awaits_token = driver.awaits_token();
+
+                // Until a broker answers, the first responses belong to the setup too.
+                let is_first_contact = driver.client.responding.is_empty();
+                let setup_bytes =
+                    if is_first_contact { driver.received_bytes() } else { driver.setup_bytes() };
+                if setup_bytes != last_setup_bytes || observed.coverage.awaits_token {
+                    last_setup_bytes = setup_bytes;
+                    observed.coverage.connection_progress_ms = inner.now_ms();
+                }
+
                 observed.update(&mut driver.client, &inner.workload, inner.now_ms());
                 let scope = observed.compute_poll_scope(inner.now_ms());
                 drop(observed);

@@ -23,6 +23,7 @@ mod api;
 #[cfg(test)]
 mod assessment_tests;
 mod backend;
+mod broker_status;
 mod budget;
 mod change_log;
 mod changes;

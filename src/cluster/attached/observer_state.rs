@@ -98,6 +98,8 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) has_responding_broker: bool,
     /// A login waits for its token.
     pub(super) awaits_token: bool,
+    /// When a connection that is being set up has last received something.
+    pub(super) connection_progress_ms: u64,
     /// Every address has failed: no broker answers there, or none accepts us.
     pub(super) is_unreachable: bool,
 }
@@ -327,9 +329,10 @@ impl AttachedObserverState {
         coverage.attached.silent_from_start =
             self.feed.unresponsive_from_start.iter().copied().collect();
 
-        let is_silent = coverage
-            .last_response_ms
-            .is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
+        let is_silent = poller.has_lost_contact()
+            || coverage
+                .last_response_ms
+                .is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
         let errors =
             if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
         coverage.attached.is_login_refused =
@@ -716,7 +719,8 @@ impl AttachedObserverState {
                 || coverage.outdated_high_watermarks.contains(&id)
         };
         let lacks_log_end = |id: PartitionId, broker: BrokerId| {
-            coverage.outdated_partitions.contains(&id)
+            view.health.is_only_silent(broker)
+                || coverage.outdated_partitions.contains(&id)
                 || coverage.outdated_log_ends.contains(&(id, broker))
         };
 

@@ -5,7 +5,6 @@ use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
 use kafkarium_cluster::status::{
     AttachedStatus, ClusterHealth, ClusterStatus, StatusPartitionCounts, StatusSource, UnseenPart,
 };
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_view::ViewRequest;
 use kafkarium_view::assessment::assess;
 use std::time::Duration;
@@ -36,13 +35,9 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> ClusterStatus {
 
     // A controller would fence a broker that is down. If it does not, only this client may be cut
     // off from it.
-    let down = if controller.is_none() { silent } else { Vec::new() };
-    let counts = StatusPartitionCounts {
-        all: view.totals.partitions.into(),
-        leaderless: view.totals.no_leader.into(),
-        under_replicated: observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0),
-        under_replicated_in_metadata: None,
-    };
+    let mut down = if controller.is_none() { silent } else { Vec::new() };
+    down.retain(|id| !view.health.is_only_silent(*id));
+    let counts = StatusPartitionCounts::count(observer, observer.metadata_image(), &down);
 
     let mut not_seen = Vec::new();
     for unseen in &connection.missing {
@@ -60,8 +55,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> ClusterStatus {
         dedicated_controllers: view.controllers.iter().map(Into::into).collect(),
         controller,
         full_disks: observer.brokers_with_full_disk(),
-        partitions: is_reachable
-            .then(|| counts.with_brokers_down(observer.metadata_image(), &down)),
+        partitions: is_reachable.then_some(counts),
         findings: assess(&view),
         diagnosis: None,
         http_url: view.host.http,

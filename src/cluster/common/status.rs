@@ -4,11 +4,13 @@
 //!
 //! Not here: how a host collects the values (`execute`, `kafkarium_attached`).
 
-use kafkarium_base::format::{format_bytes, format_counted_noun};
+use kafkarium_base::format::{format_bytes, format_counted_noun, format_internal_note};
+use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_command::{Reply, racks};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::topic_names::is_internal;
 use kafkarium_view::assessment::{Finding, Problem};
 use kafkarium_view::{
     AttachedClusterStatus, BrokerCard, BrokerState, DiagnosisCause, PartitionHealthCounts,
@@ -136,44 +138,78 @@ pub struct StatusPartitionCounts {
     /// ISRs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub under_replicated_in_metadata: Option<u64>,
+    #[serde(skip)]
+    internal: InternalPartitionCounts,
+}
+
+/// How many partitions in each of the [`StatusPartitionCounts`] belong to internal topics.
+#[derive(Clone, Copy, Default)]
+struct InternalPartitionCounts {
+    all: usize,
+    leaderless: usize,
+    under_replicated: usize,
 }
 
 impl StatusPartitionCounts {
-    /// Adds the partitions whose ISR is complete only because it lists a broker that is `down`.
-    #[must_use]
-    pub fn with_brokers_down(
-        self,
+    /// Counts the partitions of a cluster. An ISR that lists a broker that is `down` is incomplete.
+    pub fn count(
+        cluster: &dyn ClusterPredicateValueSource,
         image: &MetadataImage,
         down: &[BrokerId],
     ) -> StatusPartitionCounts {
-        let states = image.partitions().map(|(.., state)| state);
-        let outdated = states.filter(|state| {
-            !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id))
-        });
+        let count = |metric| cluster.cluster_metric(metric).unwrap_or(0);
+        let count_internal = |metric| {
+            cluster
+                .counted_partitions(metric)
+                .iter()
+                .filter(|(topic, _)| is_internal(topic))
+                .count()
+        };
+        let mut internal = InternalPartitionCounts {
+            all: 0,
+            leaderless: count_internal(ClusterMetric::Leaderless),
+            under_replicated: count_internal(ClusterMetric::UnderReplicated),
+        };
 
-        match outdated.count() as u64 {
-            0 => self,
-            outdated => StatusPartitionCounts {
-                under_replicated: self.all.min(self.under_replicated + outdated),
-                under_replicated_in_metadata: Some(self.under_replicated),
-                ..self
-            },
+        let mut all: u64 = 0;
+        let mut outdated = 0;
+        for (_, topic, state) in image.partitions() {
+            let is_outdated =
+                !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id));
+            all += 1;
+            outdated += u64::from(is_outdated);
+            if is_internal(&topic.name) {
+                internal.all += 1;
+                internal.under_replicated += usize::from(is_outdated);
+            }
+        }
+
+        // The image can be older than the counts, and then both have a partition.
+        internal.under_replicated = internal.under_replicated.min(internal.all);
+        let in_metadata = count(ClusterMetric::UnderReplicated);
+        StatusPartitionCounts {
+            all,
+            leaderless: count(ClusterMetric::Leaderless),
+            under_replicated: all.min(in_metadata + outdated),
+            under_replicated_in_metadata: (outdated > 0).then_some(in_metadata),
+            internal,
         }
     }
 
     fn describe(self) -> String {
-        let StatusPartitionCounts {
-            all,
-            leaderless,
-            under_replicated,
-            under_replicated_in_metadata,
-        } = self;
-        let all = format_counted_noun(all, "partition");
-        let metadata =
-            under_replicated_in_metadata.map(|count| format!(" (the metadata still says {count})"));
+        let StatusPartitionCounts { leaderless, under_replicated, internal, .. } = self;
+        let note = match (self.under_replicated_in_metadata, internal.under_replicated) {
+            (None, internal) => format_internal_note(internal),
+            (Some(count), 0) => format!(" (the metadata still says {count})"),
+            (Some(count), internal) => {
+                format!(" ({internal} internal; the metadata still says {count})")
+            }
+        };
         format!(
-            "{all}, {leaderless} without a leader, {under_replicated} under-replicated{}",
-            metadata.unwrap_or_default()
+            "{}{}, {leaderless} without a leader{}, {under_replicated} under-replicated{note}",
+            format_counted_noun(self.all, "partition"),
+            format_internal_note(internal.all),
+            format_internal_note(internal.leaderless),
         )
     }
 }
@@ -218,6 +254,7 @@ fn mention_of(finding: &Finding) -> Option<Mention> {
     match &finding.problem {
         Problem::NodeDown { node, .. } if node.is_dedicated_controller => None,
         Problem::NodeDown { .. }
+        | Problem::Connecting
         | Problem::NoResponse
         | Problem::NoBroker { .. }
         | Problem::NoController { .. }
@@ -225,7 +262,7 @@ fn mention_of(finding: &Finding) -> Option<Mention> {
         | Problem::NoLeader { .. }
         | Problem::UnderReplicated { .. }
         | Problem::UnreadableRecords(_) => Some(Mention::InSummary),
-        Problem::Stalled { .. } | Problem::ControllerCannotCommit(_) => {
+        Problem::BrokerSilent(_) | Problem::Stalled { .. } | Problem::ControllerCannotCommit(_) => {
             Some(Mention::Line(finding.symptom()))
         }
         Problem::StaleLeader(_) => Some(Mention::Line(format!("zombie: {}", finding.symptom()))),
@@ -455,8 +492,12 @@ impl ClusterStatus {
 }
 
 impl From<ClusterStatus> for Reply {
-    fn from(status: ClusterStatus) -> Reply {
-        Reply::success_with_data(status.to_text(), status.to_json())
+    fn from(mut status: ClusterStatus) -> Reply {
+        let detailed = status.to_text();
+        if let Some(counts) = &mut status.partitions {
+            counts.internal = InternalPartitionCounts::default();
+        }
+        Reply::success_with_data(status.to_text(), status.to_json()).with_detailed_text(detailed)
     }
 }
 

@@ -748,6 +748,9 @@ impl BrokerThread {
                     {
                         self.capacity.add_to(described, store);
                     }
+                    if let (Response::OffsetDelete(_), Some(broker)) = (&response, &self.broker) {
+                        self.host.lock_subscriptions().on_offsets_deleted(broker);
+                    }
                     self.respond(token, &response);
                 }
                 Effect::NoResponse { token } => {
@@ -805,6 +808,10 @@ impl BrokerThread {
                 self.host.record_election(&broker.config().cluster);
             }
             self.unacked.on_event(kind, broker.metadata_image());
+        }
+        if let (EventKind::Group(event), Some(broker)) = (kind, &self.broker) {
+            let now = self.host.clock.now();
+            self.host.lock_subscriptions().on_event(event, broker, now);
         }
         self.host.ack_audit.on_event(kind);
     }

@@ -12,7 +12,7 @@ use crate::mailbox::BrokerMailboxItem;
 use crate::socket_server::SocketServer;
 use bytes::{Bytes, BytesMut};
 use kafkarium_protocol::api::ApiKey;
-use kafkarium_protocol::codec::RequestHeader;
+use kafkarium_protocol::codec::{RequestDecodeError, RequestHeader, peek_client_id};
 use kafkarium_protocol::frame::{FrameSplitter, LENGTH_SIZE};
 use kafkarium_protocol::versions::unsupported_version_response;
 use std::io;
@@ -142,6 +142,8 @@ enum ClientDisconnectReason {
     Io,
     /// The input is invalid.
     InvalidInput(String),
+    /// The client repeats invalid input that has been reported.
+    AlreadyReported,
 }
 
 impl From<io::Error> for ClientDisconnectReason {
@@ -349,6 +351,27 @@ async fn wait_readable(
     }
 }
 
+/// Why a request that cannot be decoded ends its connection. A client with an unsupported version
+/// reconnects and sends it again, so that is counted with the errors of clients, and reported once.
+fn refuse_request(
+    service: &SocketServer,
+    connection: &ClientConnection,
+    frame: &[u8],
+    error: &RequestDecodeError,
+) -> ClientDisconnectReason {
+    if let RequestDecodeError::UnsupportedVersion { api, version, .. } = *error {
+        let client = peek_client_id(frame)
+            .filter(|id| !id.is_empty())
+            .unwrap_or_else(|| connection.client_host.to_canonical().to_string());
+        let now = service.host.clock.now();
+        let mut errors = service.host.lock_client_errors();
+        if !errors.record_unsupported_version(&client, api, version, now) {
+            return ClientDisconnectReason::AlreadyReported;
+        }
+    }
+    ClientDisconnectReason::InvalidInput(error.to_string())
+}
+
 /// Decodes a request, reserves the slot of its response, and adds it to `items`, or to the mailbox
 /// if the link delays it. `permit` is its share of the memory budget.
 fn handle_frame(
@@ -365,13 +388,13 @@ fn handle_frame(
     // Before decoding, which changes it for the next frame.
     let is_raw = connection.login.expects_raw_sasl();
 
-    let (header, request) = match connection.login.decode_request(frame) {
+    let (header, request) = match connection.login.decode_request(frame.clone()) {
         Ok(decoded) => decoded,
         Err(error) => {
             // ApiVersions in an unsupported version has a response, which needs no broker. Anything
             // else ends the connection.
             let response = unsupported_version_response(&error)
-                .ok_or_else(|| ClientDisconnectReason::InvalidInput(error.to_string()))?;
+                .ok_or_else(|| refuse_request(service, connection, &frame, &error))?;
             let reply = ResponseReadiness::Ready(Some(response));
             let slot = ResponseSlot {
                 token,

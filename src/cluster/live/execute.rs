@@ -13,6 +13,7 @@ use crate::history::BrokerExitReason;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::is_broker_alive;
 use kafkarium_admin::Transport;
+use kafkarium_base::groups::NamedMember;
 use kafkarium_cluster::execute::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
     ExecutedCommand, FaultEvent, HostIdentity, HostKind, ObservationTime, execute_undoable,
@@ -440,8 +441,8 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.disconnect_clients(client, broker)
     }
 
-    fn group_member_ids(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>> {
-        self.inner.group_member_ids(coordinator, group)
+    fn group_members(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<NamedMember>> {
+        self.inner.group_members(coordinator, group)
     }
 
     fn force_rebalance(

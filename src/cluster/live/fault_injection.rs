@@ -7,6 +7,7 @@ use crate::history::HostHistoryEvent;
 use crate::mailbox::{BrokerMailboxItem, PriorityMailboxMessage};
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
+use kafkarium_base::groups::NamedMember;
 use kafkarium_cluster::execute::{CommandError, FaultEvent};
 use kafkarium_command::Command;
 use kafkarium_command::client_faults::{ClientFaultCommand, matches_id};
@@ -153,17 +154,16 @@ impl Supervisor {
     }
 
     /// The members of a group; `None` if the broker has not loaded it.
-    pub(super) fn group_member_ids(
+    pub(super) fn group_members(
         &self,
         coordinator: BrokerId,
         group: &str,
-    ) -> Option<Vec<Arc<str>>> {
+    ) -> Option<Vec<NamedMember>> {
         let (reply, receiver) = mpsc::channel();
         let group = group.to_owned();
         // The caller may have given up.
-        let inspect = move |broker: &Broker, _: &BrokerStore| {
-            drop(reply.send(broker.group_member_ids(&group)))
-        };
+        let inspect =
+            move |broker: &Broker, _: &BrokerStore| drop(reply.send(broker.group_members(&group)));
         self.lock_brokers()
             .get(&coordinator)?
             .mailbox

@@ -2,7 +2,7 @@
 //!
 //! Invariants: at most [`EVENTS_MAX`] events are kept. The oldest are dropped first, and counted.
 //! The id of an event does not change. Progress (appends, high watermarks) is in snapshots, not
-//! here.
+//! here. The observer still gets up to [`OVERFLOW_MAX`] dropped events.
 //!
 //! Not here: the format of events.
 
@@ -14,12 +14,16 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::DiskShortage;
 use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How many events are kept.
 pub(crate) const EVENTS_MAX: usize = 20_000;
+/// How many older events are kept until the observer has them. The creation of one large topic can
+/// have more than [`EVENTS_MAX`].
+const OVERFLOW_MAX: usize = 100_000;
 
 /// How a broker ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -132,8 +136,31 @@ impl NumberedEvent for ClusterEvent {
 }
 
 #[derive(Debug, Default)]
+struct KeptEvents {
+    recent: RecentEventBuffer<ClusterEvent, EVENTS_MAX>,
+    /// The events right before those, as far as the observer lacks them.
+    overflow: VecDeque<ClusterEvent>,
+    /// The number of the last event that the observer has.
+    last_observed: u64,
+}
+
+impl KeptEvents {
+    fn last_number(&self) -> u64 {
+        self.recent.last_number()
+    }
+
+    fn push(&mut self, event: ClusterEvent) {
+        let dropped = self.recent.push(event);
+        self.overflow.extend(dropped.filter(|dropped| dropped.number > self.last_observed));
+        if self.overflow.len() > OVERFLOW_MAX {
+            self.overflow.pop_front();
+        }
+    }
+}
+
+#[derive(Debug, Default)]
 struct LiveEventHistoryState {
-    events: RecentEventBuffer<ClusterEvent, EVENTS_MAX>,
+    events: KeptEvents,
     committed: CommittedEventFilter,
     /// Rises with every event and every change that a caller may wait for.
     version: u64,
@@ -230,15 +257,57 @@ impl LiveClusterEventHistory {
     /// Events after a number, oldest first, and whether some in between are no longer kept.
     pub(crate) fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         let buffer = self.lock();
-        let events = buffer.events.events_after(number).cloned().collect();
-        let has_gap = buffer.events.missed_count_after(number) > 0;
+        let events = buffer.events.recent.events_after(number).cloned().collect();
+        let has_gap = buffer.events.recent.missed_count_after(number) > 0;
         (events, has_gap)
+    }
+
+    /// The same for the events that the observer lacks.
+    pub(crate) fn unobserved_events(&self) -> (Vec<ClusterEvent>, bool) {
+        let KeptEvents { recent, overflow, last_observed } = &self.lock().events;
+        let events: Vec<ClusterEvent> =
+            overflow.iter().chain(recent.events_after(*last_observed)).cloned().collect();
+        let has_gap = events.first().is_some_and(|first| first.number > last_observed + 1);
+        (events, has_gap)
+    }
+
+    pub(crate) fn unobserved_count(&self) -> u64 {
+        let events = &self.lock().events;
+        events.last_number() - events.last_observed
+    }
+
+    /// Notes that the observer has the events up to this number.
+    pub(crate) fn mark_observed(&self, number: u64) {
+        let events = &mut self.lock().events;
+        events.last_observed = number;
+        events.overflow.retain(|event| event.number > number);
+        events.overflow.shrink_to_fit();
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_observer_gets_dropped_events_up_to_a_limit() {
+        let history = LiveClusterEventHistory::default();
+        let unobserved_after = |count| {
+            for _ in 0..count {
+                let id = CausalEventId { broker: CausalEventId::HOST, seq: 1 };
+                let event = HostHistoryEvent::Paused { is_paused: true };
+                history.add_host_event(id, Instant::ZERO, None, event);
+            }
+            let (events, has_gap) = history.unobserved_events();
+            (events.len(), has_gap)
+        };
+
+        let limit = EVENTS_MAX + OVERFLOW_MAX;
+        assert_eq!(unobserved_after(limit), (limit, false));
+        assert_eq!(unobserved_after(1), (limit, true));
+        history.mark_observed(limit as u64);
+        assert_eq!(unobserved_after(1), (2, false));
+    }
 
     #[test]
     fn dropped_events_are_reported_as_a_gap() {

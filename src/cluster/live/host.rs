@@ -33,6 +33,7 @@ use kafkarium_faults::{ActiveFault, FaultSet, Link, LinkDeliveryDecision, LinkFa
 use kafkarium_observer::client_errors::ClientErrorLog;
 use kafkarium_observer::messages::InFlightMessageKey;
 use kafkarium_observer::observation::{HostDelays, Observer};
+use kafkarium_observer::subscriptions::GroupSubscriptions;
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
@@ -54,6 +55,7 @@ pub(crate) struct LiveHostState {
     live_observer: Mutex<LiveObserver>,
     faults: Mutex<LiveFaults>,
     client_errors: Mutex<ClientErrorLog>,
+    subscriptions: Mutex<GroupSubscriptions>,
     /// Whether a link may have a fault: only then are links checked.
     has_faults: AtomicBool,
     peers: RwLock<PeerMailboxes>,
@@ -117,6 +119,7 @@ impl LiveHostState {
                 rng,
             }),
             client_errors: Mutex::default(),
+            subscriptions: Mutex::default(),
             has_faults: AtomicBool::new(false),
             peers: RwLock::default(),
             next_id: AtomicU64::new(1),
@@ -440,6 +443,11 @@ impl LiveHostState {
             links.reserve_arrival(link, u64::try_from(bytes).unwrap_or(u64::MAX), now, rng);
         self.lock_client_errors().record_transit(link, now, arrives_at);
         arrives_at
+    }
+
+    /// The last subscriptions of groups. No other lock is taken while this one is held.
+    pub(crate) fn lock_subscriptions(&self) -> MutexGuard<'_, GroupSubscriptions> {
+        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The errors that clients have received. No other lock is taken while this one is held.

@@ -51,8 +51,6 @@ pub(crate) struct LiveObserver {
     pub observer: Observer,
     /// Its earlier states, once recording has begun.
     pub(super) recorder: Option<ClusterStateRecorder>,
-    /// The number of the last event of the history that the observer got.
-    last_event: u64,
     reported_dead_logs: Vec<ReportedLogs>,
     stall_notice: MachineNotice,
     /// It hides the notice of a stall.
@@ -72,7 +70,6 @@ impl LiveObserver {
         LiveObserver {
             observer,
             recorder: None,
-            last_event: 0,
             reported_dead_logs: Vec::new(),
             stall_notice: MachineNotice::default(),
             advice: MachineNotice::default(),
@@ -131,7 +128,7 @@ impl LiveObserver {
         let notice = self.advice.text_at(now).or(self.stall_notice.text_at(now));
         self.observer.set_machine_notice(notice.cloned());
 
-        let (mut events, has_gap) = history.events_after(self.last_event);
+        let (mut events, has_gap) = history.unobserved_events();
         if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
             let known = self.observer.metadata_image();
             match newest {
@@ -148,8 +145,10 @@ impl LiveObserver {
         if has_gap {
             self.observer.record_event_gap();
         }
+        if let Some(last) = events.last() {
+            history.mark_observed(last.number);
+        }
         for event in events {
-            self.last_event = event.number;
             if let BrokerOrHostEvent::Broker(kind) = event.kind {
                 self.observer.apply_event(&BrokerEvent {
                     id: event.id,

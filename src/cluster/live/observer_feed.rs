@@ -22,6 +22,43 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+/// How often it is checked whether the observer has fallen behind.
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(500);
+/// The observer has fallen behind if it lacks more events than this.
+const UNOBSERVED_EVENTS_MAX: u64 = 5_000;
+
+/// Feeds the observer of a cluster that no console or command watches, before events or first
+/// fetches are dropped. After a gap in the events, losses would be unknown for good.
+#[derive(Default)]
+pub(super) struct ObserverCatchUp {
+    checked_at: Option<Instant>,
+    refresh: Option<JoinHandle<()>>,
+}
+
+impl ObserverCatchUp {
+    /// Begins a refresh if one is needed. That has its own thread, because it waits for brokers.
+    pub(super) fn on_tick(&mut self, supervisor: &Arc<Supervisor>) {
+        let is_running = self.refresh.as_ref().is_some_and(|thread| !thread.is_finished());
+        if is_running || self.checked_at.is_some_and(|at| at.elapsed() < CATCH_UP_INTERVAL) {
+            return;
+        }
+        self.checked_at = Some(Instant::now());
+
+        let host = &supervisor.host;
+        let now = host.clock.now();
+        let is_behind = host.history.unobserved_count() > UNOBSERVED_EVENTS_MAX
+            || host.lock_subscriptions().awaits_start_offsets(now);
+        if is_behind {
+            let supervisor = Arc::clone(supervisor);
+            let refresh = move || supervisor.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+            // Without a thread, the next check tries again.
+            self.refresh = std::thread::Builder::new().name("observer".into()).spawn(refresh).ok();
+        }
+    }
+}
 
 /// What the host knows about the brokers' stores without asking the brokers.
 #[derive(Default)]
@@ -143,6 +180,7 @@ impl Supervisor {
         let images = snapshots.iter().map(|snapshot| &snapshot.image).chain(&stores.last_images);
         let newest_image = images.max_by_key(|image| (image.epoch, image.end_offset));
         observed.observe_new_events(&self.host.clock, &self.host.history, newest_image);
+        observed.observer.set_subscriptions(self.host.lock_subscriptions().clone());
         for snapshot in &snapshots {
             observed.observer.apply_snapshot(snapshot);
         }
@@ -157,6 +195,13 @@ impl Supervisor {
         }
         observed.observer.apply_client_counts(&activity.new, process_of);
         observed.observer.set_client_errors(self.host.lock_client_errors().clone());
+        // A report that waits for the search of its process may have a first fetch.
+        if !client_processes.has_pending_reports() {
+            let now = self.host.clock.now();
+            self.host
+                .lock_subscriptions()
+                .keep_start_offsets(observed.observer.client_traffic(), now);
+        }
 
         observed.report_dead_logs(stores.dead_logs);
         let LiveObserver { observer, recorder, .. } = &mut *observed;

@@ -248,6 +248,7 @@ impl Supervisor {
     fn start_ticker(self: &Arc<Self>) -> io::Result<()> {
         let weak = Arc::downgrade(self);
         let ticker = std::thread::Builder::new().name("ticker".to_owned()).spawn(move || {
+            let mut catch_up = crate::observer_feed::ObserverCatchUp::default();
             while let Some(supervisor) = weak.upgrade() {
                 if !supervisor.wait_for_tick() {
                     return;
@@ -255,6 +256,7 @@ impl Supervisor {
                 if let Some(by) = supervisor.host.clock.detect_stall() {
                     supervisor.host.emit(HostHistoryEvent::MachineStalled { by });
                 }
+                catch_up.on_tick(&supervisor);
             }
         })?;
         *self.ticker.lock().unwrap_or_else(PoisonError::into_inner) = Some(ticker);

@@ -503,9 +503,9 @@ impl LineOutput {
             Reply::Done { text, .. } if must_fail => {
                 Err(format!("it was not refused: {}", trim_lines(&text)))
             }
-            Reply::Done { text, .. } => {
-                let shown = trim_lines(&text);
-                Ok(LineOutput { compared: shown.clone(), shown })
+            Reply::Done { text, compared_text, .. } => {
+                let compared = trim_lines(compared_text.as_ref().unwrap_or(&text));
+                Ok(LineOutput { compared, shown: trim_lines(&text) })
             }
             Reply::Failed { reason, partial, .. } if must_fail => {
                 let compared = partial.map_or_else(|| reason.clone(), |partial| partial.cause);

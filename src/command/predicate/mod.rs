@@ -248,7 +248,7 @@ pub struct GroupPredicateValues {
     pub generation: Option<i32>,
     /// See [`GroupMetric::Lag`]; `None` if it has committed nothing.
     pub lag: Option<i64>,
-    /// The assigned partitions with records and no committed offset, which the lag leaves out.
+    /// The subscribed partitions with records and no committed offset, which the lag leaves out.
     pub uncommitted: Vec<PartitionArg>,
     /// Whether a condition has to hold for every higher lag too, because of those partitions.
     pub is_lag_lower_bound: bool,

@@ -28,6 +28,7 @@ use crate::share::session::FINAL_EPOCH;
 pub use error::{InjectedError, resolve_topic_name};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafkarium_base::acl::Operation;
+use kafkarium_base::groups::NamedMember;
 use kafkarium_protocol::api::{ApiKey, for_each_admin_api};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -330,5 +331,16 @@ impl Broker {
         let shard =
             self.groups.shards().find(|shard| shard.id() == partition && shard.is_active())?;
         Some(shard.member_ids(group))
+    }
+
+    /// The same members with their names.
+    pub fn group_members(&self, group: &str) -> Option<Vec<NamedMember>> {
+        let described = self.group_snapshot(group).map(|group| group.members).unwrap_or_default();
+        let with_name = |id: Arc<str>| {
+            let member = described.iter().find(|member| member.member == id);
+            let name = member.map(|member| member.instance.as_ref().unwrap_or(&member.client_id));
+            NamedMember { id, name: name.cloned().unwrap_or_default() }
+        };
+        Some(self.group_member_ids(group)?.into_iter().map(with_name).collect())
     }
 }

@@ -172,6 +172,12 @@ impl ProducerStateManager {
         self.producers.is_empty() && self.transactions.is_empty()
     }
 
+    /// Whether a transaction is known, or a producer that has ended one.
+    pub(super) fn remembers_transactions(&self) -> bool {
+        !self.transactions.is_empty()
+            || self.producers.values().any(|producer| producer.coordinator_epoch >= 0)
+    }
+
     /// Whether any producer is remembered.
     pub(super) fn has_producers(&self) -> bool {
         !self.producers.is_empty()

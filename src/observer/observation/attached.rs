@@ -7,9 +7,9 @@
 
 use super::clients::ClientReader;
 use super::partitions::detail_view::PartitionDetailReader;
-use super::{ObservedClusterInfo, Observer};
+use super::{ObservedClusterInfo, Observer, PolledBrokerStatus};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::CausalEventId;
+use kafkarium_engine::observe::{CausalEventId, QuorumNodeStatus};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{Measured, ViewRequest};
 use std::collections::BTreeMap;
@@ -47,6 +47,26 @@ impl Observer {
     /// Sets the brokers whose last connection was refused.
     pub fn set_refusing_brokers(&mut self, brokers: Vec<BrokerId>) {
         self.brokers.set_refusing(brokers);
+    }
+
+    /// Sets whether a broker answers and is listed, before a new state of it is set. `quorum` is
+    /// the controller's report of a broker that does not answer.
+    pub fn set_polled_status(
+        &mut self,
+        broker: BrokerId,
+        status: PolledBrokerStatus,
+        quorum: Option<QuorumNodeStatus>,
+    ) {
+        if self.brokers.set_polled_status(broker, status, quorum) {
+            self.changes.record_state_change();
+            self.refresh_brokers();
+        }
+    }
+
+    /// Whether the last event of a broker says only that it is silent, and it is now known to be
+    /// down. Setting its state again then reports its death.
+    pub fn has_unreported_death(&self, id: BrokerId) -> bool {
+        self.brokers.get(id).is_some_and(|broker| broker.has_unreported_death())
     }
 
     /// Sets the log directories of a running broker that have failed.
@@ -115,6 +135,11 @@ impl Observer {
     /// The quorum has no leader. `before` was the last one, if that is known.
     pub fn on_controller_missing(&mut self, before: Option<BrokerId>) {
         self.controller.record_missing(before, &mut self.timeline, &mut self.changes);
+    }
+
+    /// Whether the quorum is known to have no leader.
+    pub fn is_controller_missing(&self) -> bool {
+        self.controller.missing_since_ms().is_some()
     }
 
     /// The controller has decided something: there is one, even if it is not known which broker it

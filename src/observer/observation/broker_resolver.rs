@@ -57,7 +57,7 @@ impl<'a> BrokerResolver<'a> {
                 let Some(known) = self.partitions.find(partition) else {
                     return Err(format!("there is no partition {partition}"));
                 };
-                match known.reachable_leader(self.liveness) {
+                match known.active_leader(self.liveness) {
                     Some(leader) => Ok(vec![leader]),
                     None => Err(format!("{partition} has no leader")),
                 }

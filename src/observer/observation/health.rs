@@ -214,7 +214,10 @@ impl<'a> HealthReader<'a> {
 
     /// The steps of the broker that failed last, or of an earlier one that is not repaired yet.
     fn failover_steps(&self) -> Option<FailoverSteps> {
-        let brokers = self.brokers.iter().filter(|broker| !broker.is_controller_only);
+        let brokers = self
+            .brokers
+            .iter()
+            .filter(|broker| !broker.is_controller_only && !broker.is_unreachable());
         let failed = brokers
             .filter_map(|broker| Some((broker.failover_steps()?, broker.outage.as_ref()?.at_ms)));
         failed
@@ -253,6 +256,11 @@ impl<'a> HealthReader<'a> {
         HealthSummary {
             last_outage: self.last_outage(),
             failover: self.failover_steps(),
+            silent_brokers: self
+                .brokers
+                .iter()
+                .filter_map(|broker| broker.to_silent_broker(self.partitions))
+                .collect(),
             catching_up: self
                 .brokers
                 .iter()

@@ -80,6 +80,7 @@ mod views;
 pub use crate::pipelines::client_traffic;
 pub use active_faults::NetworkLinkReport;
 pub use broker::DiskUsage;
+pub use brokers::polled::{BrokerContact, BrokerListing, PolledBrokerStatus};
 pub use clients::coordinators::coordinator_pseudo_partition;
 pub use clients::{groups, shares};
 pub use diagnosis::ClusterDiagnosisReport;

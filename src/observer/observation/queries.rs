@@ -97,7 +97,7 @@ impl Observer {
 
 impl ClusterPredicateValueSource for Observer {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-        Some(self.partitions.find(partition)?.reachable_leader(self.brokers.liveness()))
+        Some(self.partitions.find(partition)?.active_leader(self.brokers.liveness()))
     }
 
     fn controller(&self) -> Option<Option<BrokerId>> {
@@ -183,9 +183,7 @@ impl ClusterPredicateValueSource for Observer {
     fn counted_partitions(&self, metric: ClusterMetric) -> Vec<(&str, i32)> {
         let counted = self.partitions.iter().filter(|partition| match metric {
             ClusterMetric::UnderReplicated => partition.state.is_under_replicated(),
-            ClusterMetric::Leaderless => {
-                partition.reachable_leader(self.brokers.liveness()).is_none()
-            }
+            ClusterMetric::Leaderless => partition.active_leader(self.brokers.liveness()).is_none(),
             _ => false,
         });
         counted.map(|partition| (&*partition.name.topic, partition.name.partition)).collect()
@@ -283,7 +281,7 @@ impl CommandCompletionSource for Observer {
         let names = self.partitions.names_with_prefix(start).take(VALUES_MAX);
         let candidate = |name: &kafkarium_view::PartitionName| {
             let known = self.partitions.by_name(&name.topic, name.partition);
-            let leader = known.and_then(|known| known.reachable_leader(self.brokers.liveness()));
+            let leader = known.and_then(|known| known.active_leader(self.brokers.liveness()));
             let is_stalled =
                 known.is_some_and(|known| known.counted.severity == PartitionSeverity::Stalled);
             let note = match leader {

@@ -144,6 +144,8 @@ impl<'a> ReportReader<'a> {
             address: None,
             state: broker.state.name(),
             is_up,
+            is_only_listed: broker.is_only_listed(),
+            is_unreachable: broker.is_unreachable(),
             leaders: partitions.leaders,
             replicas: partitions.replicas,
             counts: (broker.state.is_responsive() && !self.is_attached).then_some(counts),
@@ -154,7 +156,8 @@ impl<'a> ReportReader<'a> {
     fn partition_report(&self, partition: &ObservedPartition) -> PartitionReport {
         let row = partition.row(self.liveness);
         let replica = |broker: &BrokerId| {
-            let report = partition.replica_report(*broker);
+            let is_old = self.brokers.get(*broker).is_some_and(ObservedBroker::is_only_listed);
+            let report = if is_old { None } else { partition.replica_report(*broker) };
             ReplicaReport {
                 broker: broker.0,
                 log_end: report.map(|report| report.log_end),

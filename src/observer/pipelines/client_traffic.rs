@@ -13,8 +13,10 @@ use crate::client_counters::{
 };
 pub use crate::client_identity::ObservedClientKey;
 use crate::meter::{RateMeter, TimeSeriesRing};
+use crate::subscriptions::MemberClient;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
+use kafkarium_engine::group::snapshot::GroupMemberSnapshot;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
 pub use kafkarium_view::LocalProcess;
@@ -421,17 +423,18 @@ impl ObservedClientTraffic {
     /// The offset at which a member has begun to read a partition, if its fetch was observed.
     pub(crate) fn start_offset(
         &self,
-        group: &GroupSnapshot,
-        member: &GroupMemberSnapshot,
+        group: &str,
+        member: &MemberClient,
         partition: PartitionId,
+        rebalanced_at: Instant,
+        left_at: Option<Instant>,
     ) -> Option<i64> {
         let pids: Vec<u32> = self
             .entries_by_id_and_host(&member.client_id, &member.host)
-            .filter(|(_, client)| client.groups.contains(&group.group))
+            .filter(|(_, client)| client.groups.contains(group))
             .filter_map(|(key, _)| Some(key.process.as_ref()?.pid))
             .collect();
-        let rebalanced_at = group.rebalances.last().map(|rebalance| rebalance.at);
-        self.first_fetches.start_offset(member, partition, &pids, rebalanced_at.unwrap_or_default())
+        self.first_fetches.start_offset(member, partition, &pids, rebalanced_at, left_at)
     }
 
     /// A copy without the first fetches, whose result the groups keep.

@@ -7,8 +7,8 @@
 
 use crate::client_counters::FirstFetch;
 use crate::client_identity::ObservedClientKey;
+use crate::subscriptions::MemberClient;
 use kafkarium_base::time::Instant;
-use kafkarium_engine::group::snapshot::GroupMemberSnapshot;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -68,17 +68,22 @@ impl FirstFetches {
     /// The offset at which a member has begun. `pids` are the known processes of its group.
     pub(super) fn start_offset(
         &self,
-        member: &GroupMemberSnapshot,
+        member: &MemberClient,
         partition: PartitionId,
         pids: &[u32],
         rebalanced_at: Instant,
+        left_at: Option<Instant>,
     ) -> Option<i64> {
         let reader = PartitionReader {
             partition,
             client_id: Arc::clone(&member.client_id),
             host: Arc::clone(&member.host),
         };
-        choose_start(self.0.get(&reader)?, pids, rebalanced_at)
+        let fetches = self.0.get(&reader)?;
+
+        // A fetch after the member has left is that of another program.
+        let own_count = fetches.partition_point(|fetch| left_at.is_none_or(|at| fetch.at <= at));
+        choose_start(&fetches[..own_count], pids, rebalanced_at)
     }
 }
 

@@ -4,7 +4,16 @@ use super::sentence::{
     HeadlineSpan, StatusHeadline, error_span, fit_sentences, new_headline, plain_span, strong_span,
 };
 use crate::numbers::{format_cluster_time, format_duration, pluralize};
-use kafkarium_view::{BrokerState, ClusterView, NodeName};
+use kafkarium_view::{BrokerState, ClusterView, NodeName, SilentBroker};
+
+/// A broker does not answer, and its cluster lists it.
+pub(super) fn silent_broker_headline(silent: SilentBroker) -> StatusHeadline {
+    let short = format!("Broker {} does not answer this machine", silent.broker);
+    let medium = format!("{short}; the cluster still lists it.");
+    let long = SilentBroker { leaders: silent.leaders.shortened(), ..silent }.sentence();
+    let variants = [format!("{short}."), medium, long].map(|text| vec![strong_span(text)]);
+    new_headline("UNREACHABLE", variants)
+}
 
 /// A broker has not responded since the console attached. When it failed is unknown.
 pub(super) fn down_since_attach_headline(

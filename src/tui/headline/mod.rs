@@ -156,8 +156,9 @@ fn choose_subject<'a>(
 
     let selected_group = view.groups.as_ref().and_then(|groups| groups.detail.as_ref());
     let selected_group = selected_group.map(|group| ExplanationSubject::Group(group.name.clone()));
-    let is_broker_down =
-        worst.is_some_and(|worst| matches!(worst.problem, Problem::NodeDown { .. }));
+    let is_broker_down = worst.is_some_and(|worst| {
+        matches!(worst.problem, Problem::NodeDown { .. } | Problem::BrokerSilent(_))
+    });
     if !is_broker_down
         && let Some(subject) = preferred(&|finding| Some(finding.subject()) == selected_group)
     {
@@ -192,10 +193,9 @@ fn calm_headline(view: &ClusterView, findings: &[Finding]) -> StatusHeadline {
         Some(finding_headline(ShownFinding { view, finding, group: &group, all: findings }))
     };
 
-    let headline = empty_cluster_headline(view)
-        .or_else(of_screen)
-        .or_else(unknown)
-        .unwrap_or_else(|| cluster::healthy_headline(view));
+    let is_connecting = findings.iter().any(|finding| finding.problem == Problem::Connecting);
+    let known = if is_connecting { None } else { empty_cluster_headline(view).or_else(of_screen) };
+    let headline = known.or_else(unknown).unwrap_or_else(|| cluster::healthy_headline(view));
     StatusHeadline {
         level: findings.first().map_or(HeadlineSeverity::Good, severity_of),
         ..headline
@@ -226,6 +226,8 @@ fn severity_of(finding: &Finding) -> HeadlineSeverity {
 fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     let ShownFinding { view, finding, .. } = shown;
     let headline = match &finding.problem {
+        Problem::Connecting => sentences_headline("CONNECTING", shown),
+        Problem::BrokerSilent(silent) => attached::silent_broker_headline(*silent),
         Problem::NoResponse => attached::unreachable_headline(view),
         Problem::NoBroker { starting: 0, .. } => nodes::all_down_headline(view),
         Problem::NoBroker { starting, last } => nodes::starting_headline(shown, *starting, *last),
@@ -239,6 +241,9 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         Problem::NoSpareVoter(_) => sentences_headline("NO SPARE VOTER", shown),
         Problem::NodeDown { .. } => nodes::node_down_headline(shown),
         Problem::NotServing { is_fenced: true, .. } => sentences_headline("FENCED", shown),
+        Problem::NotServing { .. } if !finding.is_certain => {
+            sentences_headline("CONNECTING", shown)
+        }
         Problem::NotServing { .. } => sentences_headline("STARTING", shown),
         Problem::CatchingUp(one) => nodes::catch_up_headline(one, finding.is_certain),
 
@@ -262,6 +267,9 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
 
         Problem::Diagnosed(one) => diagnosis::diagnosis_headline(shown, one),
         Problem::GroupLag(lagging) => diagnosis::group_lag_headline(lagging),
+        Problem::GroupStuck(stuck) if stuck.is_unassigned => {
+            sentences_headline("UNASSIGNED", shown)
+        }
         Problem::GroupStuck(stuck) => groups::stuck_group_headline(stuck),
         Problem::NoCoordinator(_) => sentences_headline("NO COORDINATOR", shown),
         Problem::CommitBeyondLogEnd(_) => sentences_headline("OFFSET AHEAD", shown),

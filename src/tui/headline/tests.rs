@@ -329,7 +329,14 @@ fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
 fn stuck() -> StuckGroup {
     let name = "orders-app".into();
     let partition = PartitionName::new("payments", 2);
-    StuckGroup { name, partition, partitions: 5, stalled_ms: 42_100, behind: 1_214 }
+    StuckGroup {
+        name,
+        partition,
+        partitions: 5,
+        stalled_ms: 42_100,
+        behind: 1_214,
+        is_unassigned: false,
+    }
 }
 
 fn disk_loss(is_permanent: bool) -> DiskRecordLossView {

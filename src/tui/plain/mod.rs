@@ -284,6 +284,7 @@ pub(crate) fn symbols_to_words(text: &str) -> String {
 fn plural_event_label(kind: TimelineEventKind) -> &'static str {
     match kind {
         TimelineEventKind::BrokerDied => "brokers died",
+        TimelineEventKind::BrokerSilent => "brokers do not answer",
         TimelineEventKind::BrokerStopped => "brokers stopped",
         TimelineEventKind::BrokerStarting => "brokers start",
         TimelineEventKind::BrokerUp => "brokers are up",

@@ -129,6 +129,7 @@ pub(crate) fn replica_indicator(role: ReplicaSyncStatus) -> StatusIndicator {
 pub(crate) fn event_indicator(kind: TimelineEventKind) -> StatusIndicator {
     use TimelineEventKind as K;
     match kind {
+        K::BrokerSilent => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "silent"),
         K::BrokerDied => new_indicator(ColorRole::Dead, glyphs::DEAD, "down"),
         K::GroupRebalances => new_indicator(ColorRole::Lag, glyphs::STARTING, "rebalances"),
         K::GroupStable => new_indicator(ColorRole::Sync, glyphs::ALIVE, "stable"),

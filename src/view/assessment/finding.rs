@@ -7,8 +7,8 @@ use crate::{
     CommitBeyondLogEnd, CommitStall, DiagnosisCause, DiskRecordLossView, ExplanationSubject,
     FaultSuspect, GroupLagDiagnosis, GroupsWithoutCoordinator, LongTransaction, LostRecords,
     NodeName, ObservedInvariantViolation, OutageSummary, PartitionCount, PartitionName,
-    PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup, ThrottledClient, UncleanElection,
-    UnhealthyPartition, UnreadableRecords, VoterShortage,
+    PipelineBottleneck, QuorumOutage, SilentBroker, StaleLeader, StuckGroup, ThrottledClient,
+    UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 use serde::Serialize;
 use std::sync::Arc;
@@ -33,6 +33,8 @@ pub struct Finding {
 /// What is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
+    /// The first requests to the brokers of an attached cluster have no result yet.
+    Connecting,
     /// An attached cluster answers no request.
     NoResponse,
     /// No broker serves clients. `last` has changed its state last.
@@ -59,6 +61,8 @@ pub enum Problem {
         state: BrokerState,
         outage: Option<OutageSummary>,
     },
+    /// The cause may be the link from this machine, so its partitions keep their leader.
+    BrokerSilent(SilentBroker),
     /// A broker runs, but starts or is fenced.
     NotServing {
         node: NodeName,
@@ -196,6 +200,8 @@ impl Finding {
             Problem::NoController { .. } => "no_controller",
             Problem::ControllerCannotCommit(_) => "controller_cannot_commit",
             Problem::NodeDown { .. } => "node_down",
+            Problem::BrokerSilent(_) => "broker_silent",
+            Problem::Connecting => "connecting",
             Problem::NotServing { .. } => "not_serving",
             Problem::NoLeader { .. } => "no_leader",
             Problem::StaleLeader(_) => "stale_leader",
@@ -223,7 +229,9 @@ impl Finding {
         use DiagnosisCause as Cause;
 
         let is_alarm = match &self.problem {
-            Problem::CommitIntervalUnknown { .. } | Problem::NotObserved(_) => {
+            Problem::Connecting
+            | Problem::CommitIntervalUnknown { .. }
+            | Problem::NotObserved(_) => {
                 return FindingLevel::Unknown;
             }
 
@@ -253,6 +261,7 @@ impl Finding {
 
             Problem::NodeDown { .. }
             | Problem::NotServing { .. }
+            | Problem::BrokerSilent(_)
             | Problem::CatchingUp(_)
             | Problem::Stalled { .. }
             | Problem::UnderReplicated { .. }
@@ -278,6 +287,7 @@ impl Finding {
             Problem::NoBroker { last: Some(node), .. }
             | Problem::NodeDown { node, .. }
             | Problem::NotServing { node, .. } => ExplanationSubject::Broker(node.id),
+            Problem::BrokerSilent(silent) => ExplanationSubject::Broker(silent.broker),
             Problem::NoLeader { partition, .. } | Problem::Stalled { partition, .. } => {
                 ExplanationSubject::Partition(partition.name.clone())
             }

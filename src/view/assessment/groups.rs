@@ -77,6 +77,7 @@ pub fn root_cause<'a>(effect: &Finding, findings: &'a [Finding]) -> Option<&'a F
     };
     let recovery = |problem: &Problem| match problem {
         Problem::NotServing { node, .. } => is_awaited(node.id),
+        Problem::BrokerSilent(silent) => is_awaited(silent.broker),
         // Such a broker is outside the ISR, so no high watermark waits for it.
         Problem::CatchingUp(one) => {
             is_awaited(one.broker) && !matches!(effect.problem, Problem::Stalled { .. })

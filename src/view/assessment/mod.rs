@@ -36,6 +36,9 @@ pub fn assess(view: &ClusterView) -> Vec<Finding> {
         // Every other observation is old.
         return vec![Problem::NoResponse.into()];
     }
+    if is_connecting(view) {
+        return vec![Problem::Connecting.into()];
+    }
 
     let no_controller = no_controller(view);
     let mut found: Vec<Finding> = no_broker(view).into_iter().collect();
@@ -50,6 +53,14 @@ pub fn assess(view: &ClusterView) -> Vec<Finding> {
 
     rank::sort_by_harm(&mut found, view);
     found
+}
+
+/// Whether no broker of an attached cluster has answered, and one may still do so.
+fn is_connecting(view: &ClusterView) -> bool {
+    let is_awaited = |card: &BrokerCard| card.state == BrokerState::Starting;
+    view.host.attached.is_some()
+        && !view.brokers.iter().any(|card| card.state.is_responsive())
+        && (view.brokers.is_empty() || view.brokers.iter().any(is_awaited))
 }
 
 /// The findings as the console words them: about internal partitions only where no others have the
@@ -193,6 +204,9 @@ fn no_coordinator(view: &ClusterView) -> Option<Finding> {
     };
 
     let coordinator = groups.coordinator;
+    if view.health.is_only_silent(coordinator) {
+        return None;
+    }
     let finding = Finding::from(Problem::NoCoordinator(groups)).awaiting(vec![coordinator]);
     Some(Finding { is_certain: view.host.attached.is_none(), ..finding })
 }
@@ -230,6 +244,7 @@ fn is_down(card: &BrokerCard) -> bool {
 /// Those of these nodes that are down, or shut down.
 fn down_among(view: &ClusterView, ids: &[BrokerId]) -> Vec<NodeName> {
     ids.iter()
+        .filter(|id| !view.health.is_only_silent(**id))
         .filter(|id| {
             view.node(**id).is_none_or(|card| is_down(card) || card.state == BrokerState::Stopping)
         })
@@ -329,6 +344,14 @@ fn node_down(view: &ClusterView, card: &BrokerCard) -> Option<Finding> {
         matches!(one.cause, Cause::DiskFailed | Cause::BrokerDown | Cause::BrokerUnreachable)
             && one.involves_broker(card.id)
     });
+    if let Some(silent) = view.health.silent_brokers.iter().find(|one| one.broker == card.id) {
+        return Some(Finding {
+            is_certain: false,
+            diagnosis,
+            ..Problem::BrokerSilent(*silent).into()
+        });
+    }
+
     let is_plain = diagnosis.as_ref().is_none_or(|one| one.cause == Cause::BrokerDown);
     let is_certain = diagnosis.as_ref().is_none_or(|one| one.is_certain);
 

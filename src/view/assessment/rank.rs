@@ -105,6 +105,7 @@ fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
         Problem::Throttled(_) => (Harm::ApplicationDelay, 4),
 
         Problem::NodeDown { node, .. } if !node.is_dedicated_controller => (Harm::BrokerDown, 0),
+        Problem::BrokerSilent(_) => (Harm::BrokerDown, 1),
         Problem::NotServing { .. } => (Harm::LessRedundancy, 2),
         Problem::CatchingUp(_) => (Harm::LessRedundancy, 3),
         Problem::DiskLoss(_) | Problem::UncleanElection(_) => (Harm::LessRedundancy, 4),
@@ -114,7 +115,9 @@ fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
         Problem::NoSpareVoter(_) => (Harm::LessRedundancy, 8),
 
         Problem::CommitBeyondLogEnd(_) => (Harm::NotNow, 4),
-        Problem::CommitIntervalUnknown { .. } | Problem::NotObserved(_) => (Harm::Unknown, 0),
+        Problem::Connecting | Problem::CommitIntervalUnknown { .. } | Problem::NotObserved(_) => {
+            (Harm::Unknown, 0)
+        }
 
         Problem::Diagnosed(diagnosis) => match diagnosis.cause {
             Cause::Paused => (Harm::NoService, 1),

@@ -21,10 +21,12 @@ pub fn check_readiness(findings: &[Finding]) -> Result<(), String> {
 /// Whether a finding keeps the cluster from being ready. That can depend on the other `findings`.
 fn prevents_writes(finding: &Finding, findings: &[Finding]) -> bool {
     match &finding.problem {
-        Problem::NoResponse | Problem::NoBroker { .. } => true,
+        Problem::Connecting | Problem::NoResponse | Problem::NoBroker { .. } => true,
+        // A write from this machine does not reach that leader.
+        Problem::BrokerSilent(silent) => silent.leaders.user > 0,
         Problem::NoLeader { count, .. } => count.user > 0,
         // Programs wait for readiness before they create topics that need every broker.
-        Problem::NotServing { is_fenced, .. } => !is_fenced && finding.is_certain,
+        Problem::NotServing { is_fenced, .. } => !is_fenced,
         // Leaders serve without a controller, but cannot remove a follower from the ISR.
         Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => {
             findings.iter().any(stops_a_replica)
@@ -43,10 +45,11 @@ fn prevents_writes(finding: &Finding, findings: &[Finding]) -> bool {
     }
 }
 
-/// Whether a broker cannot fetch at all.
+/// Whether a broker cannot fetch at all, as far as is known.
 fn stops_a_replica(finding: &Finding) -> bool {
     match &finding.problem {
         Problem::NodeDown { node, .. } => !node.is_dedicated_controller,
+        Problem::BrokerSilent(_) => true,
         Problem::Diagnosed(diagnosis) => diagnosis.cause == Cause::LinkDown,
         _ => false,
     }

@@ -5,8 +5,8 @@
 use super::{Finding, Problem, Remedy};
 use crate::{
     AttachedClusterDataKind, BrokerId, BrokerState, CommitBeyondLogEnd, DiagnosisCause, NodeName,
-    PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, UncleanElection,
-    UnhealthyPartition, VoterShortage,
+    PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup,
+    UncleanElection, UnhealthyPartition, VoterShortage,
 };
 use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -115,6 +115,8 @@ impl Finding {
     pub fn symptom(&self) -> String {
         match &self.problem {
             Problem::NoResponse | Problem::NoBroker { .. } => "No broker answers.".to_owned(),
+            Problem::Connecting => "No broker has answered yet.".to_owned(),
+            Problem::BrokerSilent(silent) => silent.sentence(),
             Problem::RuleBroken(broken) => {
                 format!("{} does not hold: {}.", broken.rule, broken.what)
             }
@@ -210,6 +212,14 @@ impl Finding {
 
             Problem::Diagnosed(diagnosis) => diagnosis.symptom.clone(),
             Problem::GroupLag(lagging) => lagging.diagnosis.symptom.clone(),
+            Problem::GroupStuck(stuck) if stuck.is_unassigned => {
+                let count = PartitionCount { user: stuck.partitions as u32, internal: 0 };
+                format!(
+                    "No member of {} reads {}.",
+                    stuck.name,
+                    format_partitions(&stuck.partition, count)
+                )
+            }
             Problem::GroupStuck(stuck) => format!(
                 "{} has committed nothing in {} for {}.",
                 stuck.name,
@@ -346,6 +356,15 @@ impl Finding {
                                               acknowledged with acks=1."
                 .to_owned(),
 
+            Problem::GroupStuck(stuck) if stuck.is_unassigned => {
+                let unread = (stuck.behind > 0).then(|| {
+                    format!("That leaves {} unread.", format_records(stuck.behind, "record"))
+                });
+                return unread
+                    .into_iter()
+                    .chain([StuckGroup::UNASSIGNED_CAUSE.to_owned()])
+                    .collect();
+            }
             Problem::NoCoordinator(_) => "Members cannot join or commit.".to_owned(),
             Problem::CommitBeyondLogEnd(CommitBeyondLogEnd {
                 partition,

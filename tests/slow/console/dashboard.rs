@@ -229,3 +229,30 @@ fn the_diagnosis_says_whether_a_group_without_commits_still_fetches() {
     let why = sim.execute("status --why");
     assert!(why.contains("has committed nothing") && !why.contains("still fetch"), "{why}");
 }
+
+#[test]
+fn a_large_lag_without_a_finding_has_the_first_row() {
+    let mut sim = SimConsoles::new(3);
+    sim.execute("topic create backlog");
+    sim.execute("produce backlog --count 3000");
+    sim.execute("consume orders --group app --name ann");
+    sim.execute("consume backlog --group warehouse --name bob --rate 50/s");
+    sim.advance(15_000);
+
+    let groups = sim.consoles[1].view.group_summaries.as_ref().expect("the first screen");
+    assert_eq!(Vec::from_iter(groups.rows.iter().map(|one| &*one.row.name)), ["warehouse", "app"]);
+}
+
+#[test]
+fn a_failover_in_several_steps_is_one_event_with_one_cause() {
+    let mut sim = SimConsoles::new(3);
+    sim.execute("topic create big --partitions 300 --replicas 3");
+    sim.advance(1_000);
+    sim.execute("kill 2");
+    sim.advance(3_000);
+
+    sim.keys("w");
+    assert!(sim.explanation().contains("101 partitions have new leaders"), "{}", sim.explanation());
+    let events = sim.consoles[1].view.timeline.events.iter();
+    assert_eq!(events.filter(|event| event.kind == TimelineEventKind::LeaderElected).count(), 1);
+}

@@ -4,7 +4,7 @@
 
 use super::groups::group_command;
 use crate::support::child_process::ChildProcess;
-use crate::support::kafka_clients::{client_config, create_topic};
+use crate::support::kafka_clients::{client_config, create_topic, read_partition};
 use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -319,4 +319,58 @@ fn the_demos_readers_are_a_group_that_outlives_its_coordinator() {
             .filter(|described| described.contains("Empty"))
             .map(drop)
     });
+}
+
+/// A consumer that only commits when it is told to, once it has its partitions.
+fn join_at_the_end(server: &ServerProcess) -> BaseConsumer {
+    let mut config = client_config(server);
+    config.set("group.id", GROUP).set("enable.auto.commit", "false");
+    config.set("auto.offset.reset", "latest");
+    let consumer: BaseConsumer = config.create().expect("a consumer");
+    consumer.subscribe(&[TOPIC]).expect("a subscription");
+
+    eventually("its first fetches", || {
+        consumer.poll(Duration::from_millis(100));
+        server.try_ctl("expect lag billing = 0").ok()
+    });
+    consumer
+}
+
+#[test]
+fn new_partitions_with_records_count_until_a_member_reads_them() {
+    let server = ServerProcess::start(&[]);
+    server.ctl("topic create orders --partitions 1");
+    server.ctl("produce orders --count 10");
+    let _consumer = join_at_the_end(&server);
+
+    // librdkafka refreshes its metadata after five minutes.
+    server.ctl("topic alter orders --partitions 3");
+    server.ctl("produce orders --count 100 --partition 1");
+    assert!(server.try_ctl("expect lag billing = 0").is_err());
+    let described = server.ctl("group describe billing");
+    assert!(described.contains("orders-1") && !described.contains("orders-2"), "{described}");
+
+    eventually("the finding", || {
+        let why = server.ctl("status --why --for 3s");
+        (why.contains("No member of billing reads orders-1.") && why.contains("100 records"))
+            .then_some(())
+    });
+}
+
+#[test]
+fn a_consumer_that_began_at_the_end_leaves_no_lag_until_a_record_arrives() {
+    let server = ServerProcess::start(&[]);
+    create_topic(&server, TOPIC, PARTITIONS);
+    produce(&server, 3);
+    drop(join_at_the_end(&server));
+    server.ctl("wait members billing = 0 --within 60s");
+
+    // Another program with the same client id reads from the beginning.
+    server.ctl("kill coordinator of billing");
+    server.ctl("wait no-leader = 0 --within 60s");
+    read_partition(&server, TOPIC, 0, 0);
+    server.ctl("wait lag billing = 0 --within 60s");
+
+    server.ctl("produce orders --count 1");
+    assert!(server.try_ctl("expect lag billing = 0").is_err());
 }

@@ -1,7 +1,8 @@
 //! The live host with a real client: what is acknowledged is there, whatever happens to one broker.
 
 mod clients;
-pub mod crash_points;
+mod counts;
+pub(crate) mod crash_points;
 mod full_disk;
 mod large;
 mod shown_logs;

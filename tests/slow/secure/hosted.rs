@@ -153,3 +153,17 @@ fn the_http_api_and_the_schema_registry_speak_tls_with_a_certificate_of_the_clus
         );
     }
 }
+
+#[test]
+fn status_waits_for_the_logins_of_a_distant_cluster() {
+    let secured = SecuredCluster::start(&[]);
+    secured.server.ctl("topic create orders --partitions 3");
+    secured.server.ctl("link delay 1,2,3 clients 300ms");
+
+    let (code, output) = secured.run_as("admin", &["status"], "");
+    assert!(code == Some(0) && output.contains("3 of 3 brokers answer"), "{output}");
+
+    secured.server.ctl("kill 3");
+    let (code, output) = secured.run_as("admin", &["status"], "");
+    assert!(code == Some(1) && output.contains("2 of 3 brokers answer"), "{output}");
+}

@@ -100,6 +100,7 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
     bug("a stuck group that commits", "group_stuck", |output| {
         let partition = PartitionName::new("orders", 0);
         let stuck = StuckGroup {
+            is_unassigned: false,
             name: "billing".into(),
             partition,
             partitions: 1,

@@ -69,6 +69,16 @@ impl ObservedSimulation {
         [hosted, read_answer(&request, |request| self.console.view(self.timeline.world(), request))]
     }
 
+    /// The view of the attached console.
+    pub(super) fn attached_view(&mut self) -> ClusterView {
+        self.console.view(self.timeline.world(), &self.request())
+    }
+
+    /// Replaces the attached console with one that has sent no request.
+    pub(super) fn attach_again(&mut self) {
+        self.console = AttachedConsole::new();
+    }
+
     fn request(&self) -> ViewRequest {
         let groups = self
             .shows_groups

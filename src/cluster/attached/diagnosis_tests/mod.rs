@@ -4,6 +4,7 @@
 
 mod consoles;
 mod findings;
+mod silence;
 
 use consoles::{ConsoleAnswer, ObservedSimulation};
 use kafkarium_command::predicate::ClusterPredicateValueSource;

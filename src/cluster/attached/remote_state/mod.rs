@@ -116,7 +116,7 @@ pub(super) struct PolledClusterState {
     /// The cluster does not support DescribeQuorum, so it uses ZooKeeper.
     pub(super) is_zookeeper: bool,
     /// The cluster is Redpanda, whose metadata can list a dead broker as alive and in sync.
-    is_redpanda: bool,
+    pub(super) is_redpanda: bool,
     /// The cluster has reported that it has no client quota.
     pub(super) is_without_quotas: bool,
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, PolledReplicaLog>>,
@@ -727,6 +727,7 @@ impl PolledClusterState {
             persisted_end: log_end,
             high_watermark,
             last_stable_offset: high_watermark,
+            transactional_end: None,
             size_bytes: log.size_bytes.unwrap_or(0),
             epochs: Vec::new(),
             isr: state.isr.clone(),

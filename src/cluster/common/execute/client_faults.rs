@@ -2,6 +2,7 @@
 
 use super::{ClusterCommandHost, CommandError, CommandResult, check_brokers_exist};
 use kafkarium_base::format::{format_counted_noun, format_table};
+use kafkarium_base::groups::{NamedMember, member_label};
 use kafkarium_command::client_faults::matches_id;
 use kafkarium_command::{BrokerSelector, Reply};
 use kafkarium_protocol::ids::BrokerId;
@@ -29,16 +30,17 @@ pub(super) fn rebalance(host: &mut impl ClusterCommandHost, group: &str) -> Comm
     Ok(Reply::success(format!("{group} rebalances.")))
 }
 
-/// Removes the members whose ids match the pattern `member`.
+/// Removes the members whose ids match the pattern `member`, or else the one with that name.
 pub(super) fn evict(
     host: &mut impl ClusterCommandHost,
     group: &str,
     member: &str,
 ) -> CommandResult {
-    let (coordinator, mut members) = find_members(host, group)?;
-    members.retain(|id| matches_id(member, id));
+    let (coordinator, all) = find_members(host, group)?;
+    let ids = all.iter().map(|one| Arc::clone(&one.id));
+    let mut members: Vec<Arc<str>> = ids.filter(|id| matches_id(member, id)).collect();
     if members.is_empty() {
-        return Err(CommandError::Failed(format!("{group} has no member {member}")));
+        members.push(find_by_name(&all, group, member)?);
     }
 
     let text = format!("Removed {} from {group}.", format_counted_noun(members.len(), "member"));
@@ -47,11 +49,29 @@ pub(super) fn evict(
     Ok(Reply::success_with_data(text, data))
 }
 
+/// The id of the only member that the console or `group describe` shows with this name.
+fn find_by_name(
+    members: &[NamedMember],
+    group: &str,
+    name: &str,
+) -> Result<Arc<str>, CommandError> {
+    let called: Vec<&NamedMember> = members.iter().filter(|one| one.is_called(name)).collect();
+    match called[..] {
+        [] => Err(CommandError::Failed(format!("{group} has no member {name}"))),
+        [only] => Ok(Arc::clone(&only.id)),
+        [first, ..] => Err(CommandError::Failed(format!(
+            "{group} has {} members called {name}: name one of them, such as {}, or give its id",
+            called.len(),
+            member_label(&first.name, &first.id)
+        ))),
+    }
+}
+
 /// The coordinator and the members of a group that has some.
 fn find_members(
     host: &mut impl ClusterCommandHost,
     group: &str,
-) -> Result<(BrokerId, Vec<Arc<str>>), CommandError> {
+) -> Result<(BrokerId, Vec<NamedMember>), CommandError> {
     let no_members = || CommandError::Failed(format!("{group} has no members"));
     // Without the offsets topic there is no group, and no coordinator to wait for.
     let image = host.metadata_image();
@@ -61,7 +81,7 @@ fn find_members(
 
     let selector = BrokerSelector::CoordinatorOf(group.to_owned());
     let coordinator = host.resolve_brokers(&selector).map_err(CommandError::TimedOut)?[0];
-    let members = host.group_member_ids(coordinator, group);
+    let members = host.group_members(coordinator, group);
     let members = members.ok_or_else(|| {
         CommandError::TimedOut(format!("the coordinator of {group} has not loaded it yet"))
     })?;

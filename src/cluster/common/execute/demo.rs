@@ -97,9 +97,8 @@ fn is_group_taken(
     let Ok(offsets) = offsets else { return true };
 
     let is_first_start = own_topics.iter().all(|topic| image.topic_by_name(topic).is_none());
-    let has_members = |broker: &_| {
-        host.group_member_ids(*broker, GROUP).is_some_and(|members| !members.is_empty())
-    };
+    let has_members =
+        |broker: &_| host.group_members(*broker, GROUP).is_some_and(|members| !members.is_empty());
     let has_foreign_offsets = offsets.keys().any(|partition| is_foreign(&partition.topic));
     has_foreign_offsets || (is_first_start && image.brokers.keys().any(has_members))
 }

@@ -8,11 +8,14 @@ use super::{
 };
 use kafka_protocol::messages::UnregisterBrokerRequest;
 use kafkarium_admin::retry::send_idempotent_change;
+use kafkarium_base::format::format_internal_note;
 use kafkarium_command::{BrokerCommand, BrokerSelector, Command, Reply};
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::Fault;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::topic_names::is_internal;
 use kafkarium_view::BrokerState;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -149,7 +152,8 @@ pub(super) fn execute_broker_command(
         BrokerCommand::List => {
             let mut brokers = host.list_nodes();
             brokers.retain(|node| !host.is_dedicated_controller(node.id));
-            Ok(broker_list_reply(&brokers, &host.identity()))
+            let image = host.metadata_image().unwrap_or_default();
+            Ok(broker_list_reply(&brokers, &image, &host.identity()))
         }
     }
 }
@@ -173,9 +177,13 @@ pub struct HostIdentity {
 }
 
 /// The reply to `broker list`.
-pub fn broker_list_reply(brokers: &[BrokerListCommandRow], host: &HostIdentity) -> Reply {
-    let line = |broker: &BrokerListCommandRow| {
-        let BrokerListCommandRow { id, port, leaders, .. } = broker;
+pub fn broker_list_reply(
+    brokers: &[BrokerListCommandRow],
+    image: &MetadataImage,
+    host: &HostIdentity,
+) -> Reply {
+    let line = |broker: &BrokerListCommandRow, leaders: &str| {
+        let BrokerListCommandRow { id, port, .. } = broker;
         let rack = broker.rack.as_ref().map(|rack| format!("rack {rack:<4}  ")).unwrap_or_default();
         format!("{id:>2}  port {port:<5}  {rack}leads {leaders:<4}  {}", broker.state.description())
     };
@@ -189,8 +197,22 @@ pub fn broker_list_reply(brokers: &[BrokerListCommandRow], host: &HostIdentity) 
         })
     };
 
-    let text = brokers.iter().map(line).collect::<Vec<_>>().join("\n");
-    Reply::success_with_data(text, json!(brokers.iter().map(data).collect::<Vec<_>>()))
+    let count_with_note = |broker: &BrokerListCommandRow| {
+        let internal = image.partitions().filter(|(_, topic, state)| {
+            state.leader == Some(broker.id) && is_internal(&topic.name)
+        });
+        // A broker that is down leads nothing, even before the metadata shows that.
+        let internal = internal.count().min(broker.leaders as usize);
+        format!("{}{}", broker.leaders, format_internal_note(internal))
+    };
+    let counts: Vec<String> = brokers.iter().map(count_with_note).collect();
+    let width = counts.iter().map(String::len).max().unwrap_or(0);
+
+    let plain = brokers.iter().map(|broker| line(broker, &broker.leaders.to_string()));
+    let detailed =
+        brokers.iter().zip(&counts).map(|(broker, count)| line(broker, &format!("{count:width$}")));
+    Reply::success_with_data(Vec::from_iter(plain).join("\n"), brokers.iter().map(data).collect())
+        .with_detailed_text(Vec::from_iter(detailed).join("\n"))
 }
 
 /// Removes a broker without replicas that is not a voter.

@@ -33,6 +33,7 @@ pub use undo::{ExecutedCommand, execute_undoable};
 
 use kafkarium_admin::Transport;
 use kafkarium_base::format::capitalize;
+use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::{ClientFaultCommand, ClientRequestCounts};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
@@ -202,7 +203,7 @@ pub trait ClusterCommandHost {
     /// their number.
     fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize;
     /// The members of a group; `None` if the broker has not loaded it.
-    fn group_member_ids(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>>;
+    fn group_members(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<NamedMember>>;
     /// Starts a rebalance without the evicted members.
     ///
     /// # Errors
@@ -302,9 +303,10 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         Command::ClientFault(ClientFaultCommand::Rebalance { group }) => {
             client_faults::rebalance(host, group)
         }
-        Command::ClientFault(ClientFaultCommand::Evict { group, member }) => {
-            client_faults::evict(host, group, member)
-        }
+        Command::ClientFault(ClientFaultCommand::Evict { group, member, id_end }) => match id_end {
+            Some(end) => client_faults::evict(host, group, &format!("{member} {end}")),
+            None => client_faults::evict(host, group, member),
+        },
         Command::ClientFault(ClientFaultCommand::Requests { client }) => {
             Ok(client_faults::list_requests(host, client))
         }

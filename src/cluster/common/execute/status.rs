@@ -12,8 +12,6 @@ use kafkarium_view::cluster_api::ClusterReportScope;
 /// The values of `status` that come from the observed state of a cluster.
 struct StatusMetrics {
     controller: Option<BrokerId>,
-    leaderless: u64,
-    under_replicated: u64,
     faults: u64,
     /// `None` if the cluster's own producers have no ledger, and no loss is known.
     records: Option<RecordCounts>,
@@ -35,8 +33,6 @@ impl StatusMetrics {
 
         StatusMetrics {
             controller: cluster.controller().flatten(),
-            leaderless: count(ClusterMetric::Leaderless),
-            under_replicated: count(ClusterMetric::UnderReplicated),
             faults: count(ClusterMetric::Faults),
             records,
         }
@@ -65,30 +61,25 @@ pub fn read_status(
     let (controllers, brokers): (Vec<_>, Vec<_>) =
         host.list_nodes().into_iter().partition(|node| host.is_dedicated_controller(node.id));
     let image = host.metadata_image().unwrap_or_default();
-    let StatusMetrics { controller, leaderless, under_replicated, faults, records } =
-        host.query_state(&ClusterReportScope::BROKERS, StatusMetrics::read);
 
     // If no broker answers, the partitions are not known.
     let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
-    let all = image.partitions().count() as u64;
-    let counts = StatusPartitionCounts {
-        all,
-        leaderless,
-        under_replicated,
-        under_replicated_in_metadata: None,
-    };
     let down: Vec<BrokerId> = brokers
         .iter()
         .filter(|broker| !broker.state.is_responsive())
         .map(|broker| broker.id)
         .collect();
+    let (StatusMetrics { controller, faults, records }, counts) =
+        host.query_state(&ClusterReportScope::BROKERS, |cluster| {
+            (StatusMetrics::read(cluster), StatusPartitionCounts::count(cluster, &image, &down))
+        });
 
     Ok(ClusterStatus {
         brokers,
         dedicated_controllers: controllers,
         controller,
         full_disks: host.brokers_with_full_disk(),
-        partitions: is_known.then(|| counts.with_brokers_down(&image, &down)),
+        partitions: is_known.then_some(counts),
         findings: report.as_ref().map(|report| report.findings.clone()).unwrap_or_default(),
         diagnosis: if options.why { report } else { None },
         http_url: None,

@@ -65,7 +65,13 @@ impl Judge<'_> {
         let is_hosted = self.tolerances.is_hosted;
 
         match &finding.problem {
-            Problem::NoResponse | Problem::NoBroker { .. } => self.had_no_broker(),
+            Problem::Connecting | Problem::NoResponse | Problem::NoBroker { .. } => {
+                self.had_no_broker()
+            }
+            Problem::BrokerSilent(silent) => {
+                self.brokers.may_be_silent(silent.broker)
+                    && self.brokers.may_be_listed(silent.broker)
+            }
             // The rules of the simulator end a run that breaks one, so only a planted bug gets this
             // far.
             Problem::RuleBroken(_) => {
@@ -103,7 +109,7 @@ impl Judge<'_> {
                 let lacks_leader =
                     |partition: PartitionTruth<'_>| brokers.may_lack_leader(partition);
                 self.was(&partition.name, lacks_leader)
-                    && self.was_count(*count, lacks_leader, is_leaderless)
+                    && self.was_count(*count, lacks_leader, |one| brokers.must_lack_leader(one))
             }
             Problem::StaleLeader(stale) => {
                 self.was(&stale.name, |partition| is_stale_leader(partition, stale.broker))

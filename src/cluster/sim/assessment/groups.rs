@@ -224,9 +224,14 @@ impl Judge<'_> {
     /// Whether a group has had a partition without a committed offset. In a rebalance, its
     /// partitions are not known.
     fn lacked_commit(&self, period: Period<'_>, name: &str) -> bool {
+        let groups = self.ever().samples().filter_map(|truth| truth.groups.get(name));
+        let ever_subscribed: BTreeSet<PartitionId> =
+            groups.flat_map(|group| group.subscribed.iter().copied()).collect();
+
         let lacks_commit = |group: &GroupTruth| {
             let is_rebalancing = group.members > 0 && !group.is_stable;
-            is_rebalancing || group.assigned.iter().any(|id| !group.positions.contains_key(id))
+            let subscribed = if group.members == 0 { &ever_subscribed } else { &group.subscribed };
+            is_rebalancing || subscribed.iter().any(|id| !group.positions.contains_key(id))
         };
         period.any(|truth| truth.group_is(name, lacks_commit))
     }
@@ -535,9 +540,12 @@ impl Judge<'_> {
 
     pub(super) fn is_true_stuck_group(&self, stuck: &StuckGroup) -> bool {
         let Some(id) = self.now().partition_id(&stuck.partition) else { return false };
-        let is_read = self
-            .lately()
-            .any(|truth| truth.group_is(&stuck.name, |group| group.assigned.contains(&id)));
+        let is_read = self.lately().any(|truth| {
+            truth.group_is(&stuck.name, |group| {
+                group.subscribed.contains(&id)
+                    && group.assigned.contains(&id) != stuck.is_unassigned
+            })
+        });
         is_read
             && self.had_no_commit(&stuck.name, id, stuck.stalled_ms)
             && self.has_waiting_records(&stuck.name, stuck.behind)
@@ -550,7 +558,7 @@ impl Judge<'_> {
             .ever()
             .samples()
             .filter_map(|one| one.groups.get(name))
-            .flat_map(|one| one.assigned.iter().chain(one.positions.keys()).copied())
+            .flat_map(|one| one.subscribed.iter().chain(one.positions.keys()).copied())
             .collect();
 
         // A console reads the position and the end with different requests.

@@ -97,6 +97,8 @@ pub(super) struct BrokerEvidence {
     answered: BTreeSet<BrokerId>,
     unanswered: BTreeSet<BrokerId>,
     silent: BTreeSet<BrokerId>,
+    /// Those that the console may count as alive only because the metadata lists them.
+    listed: BTreeSet<BrokerId>,
 }
 
 impl BrokerEvidence {
@@ -110,15 +112,37 @@ impl BrokerEvidence {
             history.now().brokers().filter(|id| lately.any(|truth| holds(truth, *id))).collect()
         };
 
+        // The metadata counts while a broker answers, until the controller is known to be missing.
+        // That takes a timeout of its own, which begins again when the first broker returns.
+        let answered = ever(&|truth, id| truth.is_observable(id));
+        let may_trust_metadata = !answered.is_empty()
+            && history.last(2 * tolerances.finding_ms).any(|truth| {
+                truth.reaches_controller() || !truth.brokers().any(|id| truth.is_observable(id))
+            });
+
         BrokerEvidence {
-            answered: ever(&|truth, id| truth.is_observable(id)),
+            listed: ever(&|truth, id| {
+                may_trust_metadata && truth.fencing(id).any(|fenced| !fenced)
+            }),
+            answered,
             unanswered: ever(&|truth, id| !truth.is_observable(id)),
             silent: ever(&is_silent),
         }
     }
 
+    /// Whether the console may count a broker as alive, by its responses or by the metadata.
     pub(super) fn may_answer(&self, truth: &Truth, id: BrokerId) -> bool {
-        truth.is_observable(id) || self.answered.contains(&id)
+        truth.is_observable(id) || self.answered.contains(&id) || self.may_be_listed(id)
+    }
+
+    pub(super) fn may_be_listed(&self, id: BrokerId) -> bool {
+        self.listed.contains(&id)
+    }
+
+    /// Whether a partition has no leader that answers, and none that the metadata vouches for.
+    pub(super) fn must_lack_leader(&self, partition: PartitionTruth<'_>) -> bool {
+        partition.observable_leader().is_none()
+            && partition.leader.is_none_or(|leader| !self.may_be_listed(leader))
     }
 
     pub(super) fn may_not_answer(&self, truth: &Truth, id: BrokerId) -> bool {

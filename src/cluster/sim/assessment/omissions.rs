@@ -78,10 +78,11 @@ impl Judge<'_> {
         });
 
         for (&id, node) in &self.now().nodes {
-            let is_down = has(
-                findings,
-                |problem| matches!(problem, Problem::NodeDown { node, .. } if node.id == id),
-            );
+            let is_down = has(findings, |problem| match problem {
+                Problem::NodeDown { node, .. } => node.id == id,
+                Problem::BrokerSilent(silent) => silent.broker == id,
+                _ => false,
+            });
             let is_idle = has(
                 findings,
                 |problem| matches!(problem, Problem::NotServing { node, .. } if node.id == id),
@@ -113,6 +114,7 @@ impl Judge<'_> {
     /// Requires the findings about the leader, the ISR and the writes of one partition.
     fn require_partition_findings(&mut self, findings: &[Finding], name: &PartitionName) {
         let is_hosted = self.tolerances.is_hosted;
+        let brokers = self.brokers.clone();
         let mut require = |kind, is_shown, holds: &dyn Fn(PartitionTruth<'_>) -> bool| {
             let sees_cluster =
                 |truth: &Truth| is_hosted || truth.brokers().any(|id| truth.is_observable(id));
@@ -125,7 +127,7 @@ impl Judge<'_> {
         require(
             "missing no_leader",
             has(findings, |one| matches!(one, Problem::NoLeader { .. })),
-            &is_leaderless,
+            &|one| brokers.must_lack_leader(one),
         );
 
         // A stalled partition is counted as that, also if it lacks a replica.

@@ -221,7 +221,9 @@ impl Judge<'_> {
 
         let counts: [(&str, u32, Counts, Counts); 5] = [
             ("all", totals.partitions, &|_| true, &|_| true),
-            ("without a leader", totals.no_leader, lacks_leader, &is_leaderless),
+            ("without a leader", totals.no_leader, lacks_leader, &|one| {
+                brokers.must_lack_leader(one)
+            }),
             ("stalled", totals.stalled, &may_stall, &|_| false),
             ("under-replicated", totals.missing_copy, &|one| one.lacks_replica(), &|_| false),
             ("in sync", totals.all_in_sync, is_whole, &|_| false),

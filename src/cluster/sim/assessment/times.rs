@@ -82,7 +82,10 @@ impl Judge<'_> {
     fn judge_outages(&mut self, events: &[TimelineEvent]) {
         let is_outage = |event: &&TimelineEvent| {
             event.ongoing
-                && matches!(event.kind, Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended)
+                && matches!(
+                    event.kind,
+                    Kind::BrokerDied | Kind::BrokerSilent | Kind::BrokerStopped | Kind::Suspended
+                )
         };
         let is_hosted = self.tolerances.is_hosted;
 
@@ -125,7 +128,7 @@ impl Judge<'_> {
             Kind::Suspended | Kind::Resumed if shown.broker.is_none() => return None,
             // A client knows of a dedicated controller only through brokers, and notices their
             // return late.
-            Kind::BrokerDied if !is_hosted => {
+            Kind::BrokerDied | Kind::BrokerSilent if !is_hosted => {
                 let is_controller = shown
                     .broker
                     .is_some_and(|id| self.now().node_is(id, |node| node.is_dedicated_controller));

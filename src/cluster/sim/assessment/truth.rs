@@ -123,6 +123,9 @@ pub(super) struct GroupTruth {
     pub(super) positions: BTreeMap<PartitionId, RangeInclusive<i64>>,
     /// The partitions that its members own.
     pub(super) assigned: BTreeSet<PartitionId>,
+    /// All partitions of the topics that its members subscribe to or read, or that it has offsets
+    /// for.
+    pub(super) subscribed: BTreeSet<PartitionId>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -761,6 +764,14 @@ impl Truth {
         }
 
         let owned = group.members.iter().flat_map(|member| &member.owns);
+        let named = group.members.iter().flat_map(|member| &member.subscribes);
+        let names = named.chain(group.offsets.keys()).map(|topic| &**topic);
+        let topics = BTreeSet::from_iter(names.chain(owned.clone().map(|(topic, _)| &**topic)));
+        let mut subscribed = BTreeSet::new();
+        for topic in topics.into_iter().filter_map(|name| image.topic_by_name(name)) {
+            subscribed.extend(topic.partitions.keys().map(|at| PartitionId::new(topic.id, *at)));
+        }
+
         GroupTruth {
             has_coordinator: true,
             is_only_on_former_coordinator: false,
@@ -772,6 +783,7 @@ impl Truth {
                 None => group.state == ClassicGroupState::Stable,
             },
             positions,
+            subscribed,
             assigned: owned.filter_map(|(topic, number)| id_of(topic, *number)).collect(),
         }
     }

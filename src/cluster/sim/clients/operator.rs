@@ -166,7 +166,7 @@ impl SimAdminClient {
         let Some(AdminOutcome { reply, topic_effect }) = &admin.reply else { return };
 
         let message = match reply {
-            Reply::Done { text, .. } => text,
+            Reply::Done { text, compared_text, .. } => compared_text.as_ref().unwrap_or(text),
             Reply::Failed { reason, .. } => reason,
         };
         trace(format_args!("`{}`: {message}", admin.operation()));

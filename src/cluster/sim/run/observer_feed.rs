@@ -245,6 +245,7 @@ impl SimObserver {
 
     /// Updates the brokers' reports, the faults and the ledger.
     fn refresh_snapshots(&mut self, world: &World) {
+        self.observer.set_subscriptions(world.subscriptions().clone());
         for (id, node) in &world.nodes {
             match &node.broker {
                 Some(broker) if node.power == SimProcessState::On => {

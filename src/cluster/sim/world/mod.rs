@@ -591,6 +591,7 @@ impl World {
         *self.counts.entry(event_counter_name(&event.kind)).or_default() += 1;
         self.trace.add_event(self.now, id, &event.kind);
         self.audit_event(id, &event.kind);
+        self.track_subscriptions(id, &event.kind);
 
         if let Some(observed) = &mut self.observed_events {
             // The clock of a broker can drift, so the event gets the simulator's time.

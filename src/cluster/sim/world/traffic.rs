@@ -8,10 +8,12 @@ use super::{World, wall_time};
 use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_engine::io::RequestToken;
+use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
 use kafkarium_observer::client_errors::ClientErrorLog;
 use kafkarium_observer::observation::ClusterTime;
 use kafkarium_observer::observation::client_traffic::ObservedClientTraffic;
+use kafkarium_observer::subscriptions::GroupSubscriptions;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_view::ViewTimeMode;
@@ -24,6 +26,7 @@ const AGGREGATE_INTERVAL_MS: u64 = 100;
 pub(super) struct SimClientTrafficCounter {
     counters: ClientTrafficCounters,
     flows: ObservedClientTraffic,
+    subscriptions: GroupSubscriptions,
     pub(super) errors: ClientErrorLog,
     next_aggregate_at: Instant,
     requests: ClientRequestCounts,
@@ -62,6 +65,7 @@ impl World {
         self.traffic.counters.on_request(key, header, request, broker.metadata_image(), self.now);
         if self.now >= self.traffic.next_aggregate_at {
             self.traffic.update_traffic_flows(self.now);
+            self.traffic.subscriptions.keep_start_offsets(&self.traffic.flows, self.now);
         }
     }
 
@@ -75,12 +79,28 @@ impl World {
         let Some(running) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else {
             return;
         };
+        if matches!(response, Some(Response::OffsetDelete(_))) {
+            self.traffic.subscriptions.on_offsets_deleted(running);
+        }
         self.traffic.counters.on_response(key, response, running.metadata_image(), self.now);
         for error in
             self.traffic.counters.errors_in(key.0, broker, response, running.metadata_image())
         {
             self.traffic.errors.record(error, self.now);
         }
+    }
+
+    /// A broker reports an event, which may change the subscription of a group.
+    pub(super) fn track_subscriptions(&mut self, id: BrokerId, kind: &EventKind) {
+        if let EventKind::Group(event) = kind
+            && let Some(broker) = &self.nodes[&id].broker
+        {
+            self.traffic.subscriptions.on_event(event, broker, self.now);
+        }
+    }
+
+    pub(crate) fn subscriptions(&self) -> &GroupSubscriptions {
+        &self.traffic.subscriptions
     }
 
     pub(crate) fn client_errors(&self) -> &ClientErrorLog {

@@ -328,6 +328,9 @@ impl PartitionLog {
             u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
         self.last_batch = Some(BatchFingerprint::from_header(header));
         self.end_offset = header.next_offset();
+        if header.is_transactional() {
+            self.transactional_end = self.end_offset;
+        }
         self.producers.apply_header(header)
     }
 }

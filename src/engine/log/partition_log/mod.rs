@@ -63,6 +63,8 @@ pub struct PartitionLog {
     pub(super) persisted_end: i64,
     /// The end offset when the log was read from the disk; 0 for a new log.
     pub(super) recovered_end: i64,
+    /// No batch from this offset on belongs to a transaction.
+    pub(super) transactional_end: i64,
     /// Writes that are not persisted yet, oldest first.
     pub(super) pending_writes: VecDeque<PendingWrite>,
     /// Every write is synced, whatever the durability mode: only in the metadata log.
@@ -96,6 +98,7 @@ impl PartitionLog {
             end_offset: offset,
             persisted_end: offset,
             recovered_end: 0,
+            transactional_end: 0,
             pending_writes: VecDeque::new(),
             syncs_writes: id == LogId::METADATA,
             epochs: LeaderEpochCache::default(),
@@ -247,6 +250,7 @@ impl PartitionLog {
         self.end_offset = end_offset;
         self.persisted_end = self.persisted_end.min(end_offset);
         self.recovered_end = self.recovered_end.min(end_offset);
+        self.transactional_end = self.transactional_end.min(end_offset);
         for write in &mut self.pending_writes {
             write.end_offset = write.end_offset.min(end_offset);
         }
@@ -337,6 +341,7 @@ impl PartitionLog {
         self.pending_writes.clear();
 
         self.producers = ProducerStateManager::default();
+        self.transactional_end = 0;
         self.segments.reset(offset);
         self.time_index = TimeIndex::default();
         self.bytes_since_checkpoint = 0;
@@ -417,6 +422,11 @@ impl PartitionLog {
             Some(first) => first.max(self.start_offset).min(high_watermark),
             None => high_watermark,
         }
+    }
+
+    /// An offset from which on the log has neither markers nor records of transactions.
+    pub(crate) fn transactional_end(&self) -> i64 {
+        self.transactional_end
     }
 
     /// The aborted transactions with records from `from` to before `upper`, for the response to a

@@ -94,6 +94,10 @@ impl PartitionLog {
             log.time_index = checkpoint.time_index;
             log.producers = checkpoint.producers;
             log.last_batch = checkpoint.last_batch;
+            if log.producers.remembers_transactions() {
+                // The checkpoint does not have the offset of the last marker.
+                log.transactional_end = from;
+            }
         }
 
         let unresolved = log.replay_headers_from(read, from)?;

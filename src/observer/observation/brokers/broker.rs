@@ -7,14 +7,15 @@
 //! Not here: its replicas (`partitions`).
 
 use super::super::partition::BrokerAvailability;
-use super::super::partitions::BrokerPartitionCounts;
+use super::super::partitions::{BrokerPartitionCounts, ObservedPartitions};
+use super::polled::{BrokerListing, PolledBrokerStatus};
 use crate::meter::{RateMeter, TimeSeriesRing};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
     BrokerCard, BrokerState, FailoverSteps, FaultBadge, NextBrokerTimer, NodeName, OutageSummary,
-    QuorumRoleView,
+    PartitionCount, QuorumRoleView, SilentBroker,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -96,6 +97,15 @@ pub(crate) struct ObservedBroker {
     pub(crate) rack: Option<String>,
     /// Its state by the host.
     pub(crate) host_state: BrokerState,
+    /// Only for a broker of an attached cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) polled: Option<PolledBrokerStatus>,
+    /// It does not answer, but the controller reports that it takes part in the quorum.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_reported_in_quorum: bool,
+    /// Its state is `Silent`, and nothing else showed an outage when that was set.
+    #[serde(skip)]
+    was_only_silent: bool,
     /// The displayed state, and since when.
     pub(crate) state: BrokerState,
     pub(crate) since_ms: u64,
@@ -166,6 +176,9 @@ impl ObservedBroker {
             is_controller_only: false,
             rack: None,
             host_state: BrokerState::Starting,
+            polled: None,
+            is_reported_in_quorum: false,
+            was_only_silent: false,
             state: BrokerState::Starting,
             since_ms: at_ms,
             state_event: None,
@@ -245,6 +258,11 @@ impl ObservedBroker {
             _ => {}
         }
 
+        // It answers again, and nothing has shown that it was down.
+        if self.was_only_silent && state == BrokerState::Running {
+            self.outage.take_if(|outage| outage.elected == 0);
+        }
+
         // A new process registers again, and nothing that the former one reported applies to it.
         if state == BrokerState::Starting {
             self.broker_epoch = None;
@@ -260,8 +278,65 @@ impl ObservedBroker {
         }
 
         self.has_lost_power |= state == BrokerState::PowerLost;
+        self.was_only_silent = self.is_mere_silence(&state);
         self.host_state = state;
         self.state_event = start_event.or(self.state_event);
+    }
+
+    /// Returns whether that changes more than its progress in the quorum.
+    pub(super) fn set_polled_status(
+        &mut self,
+        status: PolledBrokerStatus,
+        quorum: Option<QuorumNodeStatus>,
+    ) -> bool {
+        let has_changed =
+            self.polled != Some(status) || self.is_reported_in_quorum != quorum.is_some();
+        self.polled = Some(status);
+        self.is_reported_in_quorum = quorum.is_some();
+        if quorum.is_some() && self.quorum.as_deref() != quorum.as_ref() {
+            self.quorum = quorum.map(Arc::new);
+        }
+        has_changed
+    }
+
+    /// Whether a new state shows no more than that the broker does not answer this machine.
+    pub(crate) fn is_mere_silence(&self, state: &BrokerState) -> bool {
+        matches!(state, BrokerState::Silent { .. })
+            && self.polled.is_some_and(|polled| !polled.is_down())
+    }
+
+    /// Whether it was only silent, and is now known to be down.
+    pub(crate) fn has_unreported_death(&self) -> bool {
+        self.was_only_silent && self.polled.is_some_and(PolledBrokerStatus::is_down)
+    }
+
+    /// Whether its attached cluster counts it as alive, although it has not answered.
+    pub(crate) fn is_only_listed(&self) -> bool {
+        self.lacks_answer()
+            && self.polled.is_some_and(|polled| polled.listing == BrokerListing::Listed)
+    }
+
+    /// Any other state is known from a response, or from the node command.
+    fn lacks_answer(&self) -> bool {
+        matches!(self.state, BrokerState::Starting | BrokerState::Silent { .. })
+    }
+
+    /// Whether requests to it have failed while it is only listed.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        self.is_only_listed() && self.state != BrokerState::Starting
+    }
+
+    /// What it leads, if it is unreachable.
+    pub(crate) fn to_silent_broker(&self, partitions: &ObservedPartitions) -> Option<SilentBroker> {
+        if !self.is_unreachable() {
+            return None;
+        }
+
+        let all = partitions.broker_partition_counts(self.id).leaders;
+        let internal =
+            partitions.internal_counts().brokers.get(&self.id).map_or(0, |of| of.leaders);
+        let leaders = PartitionCount { user: all - internal, internal };
+        Some(SilentBroker { broker: self.id, leaders })
     }
 
     /// Applies its snapshot.
@@ -407,6 +482,7 @@ impl ObservedBroker {
 
     pub(crate) fn availability(&self) -> BrokerAvailability {
         match &self.state {
+            _ if self.is_only_listed() => BrokerAvailability::OnlyListed,
             // It is stopped before it has ever served.
             BrokerState::Stopping if !self.was_unfenced && self.serving_since_offset.is_none() => {
                 BrokerAvailability::Starting
@@ -580,6 +656,7 @@ impl ObservedBroker {
     /// broker.
     pub(crate) fn is_in_quorum(&self) -> bool {
         self.state.is_responsive()
+            || (self.is_reported_in_quorum && self.lacks_answer())
             || (self.state == BrokerState::Starting && self.host_state == BrokerState::Running)
     }
 }

@@ -6,6 +6,7 @@ pub(super) mod broker;
 mod cards;
 pub(super) mod controller;
 pub(super) mod disk_loss;
+pub(super) mod polled;
 pub(super) mod quorum;
 mod quorum_view;
 
@@ -196,7 +197,7 @@ impl ObservedBrokers {
             PartitionWriteState::Stalled {
                 waits_for: partition.blocking_broker(counted.severity, self.liveness()),
             }
-        } else if *min_isr == 0 {
+        } else if *min_isr == 0 || !self.is_up(leader) {
             PartitionWriteState::Unknown
         } else {
             PartitionWriteState::Accepted
@@ -230,6 +231,16 @@ impl ObservedBrokers {
             node.port = port;
             node.is_controller_only = false;
         }
+    }
+
+    /// Returns whether that changes anything.
+    pub(crate) fn set_polled_status(
+        &mut self,
+        id: BrokerId,
+        status: polled::PolledBrokerStatus,
+        quorum: Option<kafkarium_engine::observe::QuorumNodeStatus>,
+    ) -> bool {
+        self.nodes.get_mut(&id).is_some_and(|node| node.set_polled_status(status, quorum))
     }
 
     pub(crate) fn set_refusing(&mut self, brokers: Vec<BrokerId>) {

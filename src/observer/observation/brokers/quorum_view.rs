@@ -137,6 +137,7 @@ impl<'a> QuorumReader<'a> {
         match &broker.state {
             BrokerState::Suspended => QuorumReachability::Suspended,
             BrokerState::Unknown => QuorumReachability::Unknown,
+            _ if broker.is_only_listed() && !broker.is_in_quorum() => QuorumReachability::Unknown,
             _ if !broker.is_in_quorum() => QuorumReachability::Down,
             _ if self.reachable_voter_count(broker.id, needed) > needed.len() / 2 => {
                 QuorumReachability::Majority
@@ -153,6 +154,7 @@ impl<'a> QuorumReader<'a> {
             // An attached console has not asked it yet.
             BrokerState::Starting if self.is_attached => false,
             BrokerState::Unknown => false,
+            _ if broker.is_only_listed() => false,
             _ => self.quorum_reachability(broker, &voters) != QuorumReachability::Majority,
         };
 

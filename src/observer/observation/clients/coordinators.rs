@@ -62,6 +62,10 @@ impl ObservedCoordinators {
         &self.groups
     }
 
+    pub(crate) fn groups_mut(&mut self) -> &mut ObservedGroups {
+        &mut self.groups
+    }
+
     pub(crate) fn group_lookups<'a>(
         &'a self,
         partitions: &'a ObservedPartitions,
@@ -166,6 +170,11 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
     fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
         let partition = self.partitions.by_name(topic, partition)?;
         Some(partition.replica_report(partition.state.leader?)?.log_start)
+    }
+
+    fn transactional_end(&self, topic: &str, partition: i32) -> Option<i64> {
+        let partition = self.partitions.by_name(topic, partition)?;
+        partition.replica_report(partition.state.leader?)?.transactional_end
     }
 
     fn coordinator(&self, partition: i32) -> Option<BrokerId> {

@@ -82,12 +82,10 @@ impl<'a> ClientReader<'a> {
             let Some(id) = self.image.topic_ids.get(&**topic) else { continue };
             ids.extend(partitions.keys().map(|number| PartitionId::new(*id, *number)));
         }
-        let members = groups.iter().flat_map(|group| self.groups.members(group));
-        let assigned = members.flat_map(|member| &member.owns);
-        ids.extend(
-            assigned
-                .filter_map(|(topic, number)| Some(self.partitions.by_name(topic, *number)?.id)),
-        );
+        let subscribed = groups.iter().flat_map(|group| self.groups.subscribed_topics(group));
+        for topic in subscribed.filter_map(|name| self.image.topic_by_name(name)) {
+            ids.extend(topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)));
+        }
 
         ids.sort();
         ids.dedup();

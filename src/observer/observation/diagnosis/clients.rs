@@ -192,6 +192,9 @@ impl Diagnoser<'_> {
                 format!("A TLS handshake with {location} has failed."),
                 format!("{client} cannot connect: {reason}."),
             ),
+            ClientErrorKind::UnsupportedVersion => {
+                (format!("{client} sends {location}."), meaning.reason.to_owned())
+            }
             kind => {
                 (format!("{client} got {} on {location}.", kind.name()), meaning.reason.to_owned())
             }

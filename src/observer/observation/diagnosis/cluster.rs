@@ -137,15 +137,18 @@ impl Diagnoser<'_> {
         } else {
             diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
 
-            // By now the controller would have fenced a broker that is down.
-            if self.time.at_ms > known.since_ms + self.setup.cluster.broker_session_timeout_ms {
+            if let Some(silent) = known.to_silent_broker(self.partitions) {
                 diagnosis.cause = DiagnosisCause::BrokerUnreachable;
-                diagnosis.symptom = format!("Broker {broker} does not answer this client.");
-                let error = std::mem::replace(
-                    &mut diagnosis.summary,
-                    "The cluster counts it as alive.".to_owned(),
-                );
-                diagnosis.details.push(error);
+                diagnosis.symptom = silent.sentence();
+
+                // By now the controller would have fenced a broker that is down.
+                let session_ms = self.setup.cluster.broker_session_timeout_ms;
+                let detail = if self.time.at_ms > known.since_ms + session_ms {
+                    "The cluster counts it as alive, so other machines may reach it."
+                } else {
+                    "If it is down, the controller fences it when its session ends."
+                };
+                diagnosis.details.push(detail.to_owned());
             }
         }
 

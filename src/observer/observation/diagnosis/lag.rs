@@ -166,6 +166,15 @@ impl Diagnoser<'_> {
             group.cause =
                 diagnosis.filter(|diagnosis| diagnosis.is_certain).map(|diagnosis| diagnosis.cause);
         }
+
+        for group in groups.rows.iter_mut().filter(|one| one.row.state == GroupState::NoCoordinator)
+        {
+            let status = self.groups.group_status(&group.row.name, &self.clients.group_lookups());
+            let coordinator = status.and_then(|status| self.brokers.get(status.coordinator));
+            if coordinator.is_some_and(|broker| broker.is_unreachable()) {
+                group.cause = Some(DiagnosisCause::BrokerUnreachable);
+            }
+        }
         groups
     }
 
@@ -317,7 +326,7 @@ impl Diagnoser<'_> {
     fn leader_of(&self, trend: &PartitionLagTrend) -> Option<BrokerId> {
         self.partitions
             .by_name(&trend.name.topic, trend.name.partition)?
-            .reachable_leader(self.liveness)
+            .active_leader(self.liveness)
     }
 
     /// A partition that the group has not read to its end, and that has had no leader for longer
@@ -382,12 +391,11 @@ impl Diagnoser<'_> {
             * 1_000;
 
         let summary = match detail.state {
-            // A new coordinator is still loading the group.
+            // A new coordinator is still loading the group, or only this machine lacks its answer.
             GroupState::NoCoordinator
-                if self
-                    .brokers
-                    .get(detail.coordinator)
-                    .is_some_and(|one| one.state == BrokerState::Running) =>
+                if self.brokers.get(detail.coordinator).is_some_and(|one| {
+                    one.state == BrokerState::Running || one.is_only_listed()
+                }) =>
             {
                 return None;
             }

@@ -486,9 +486,13 @@ impl Observer {
                 }
             }
             EventKind::BrokerUnfenced { broker } => self.brokers.get(*broker)?.state_event,
-            // A periodic heartbeat, which has no cause, asks for a controlled shutdown.
             EventKind::LeaderElected { partition, .. }
             | EventKind::IsrChanged { partition, shrunk: true, .. } => {
+                if let Some(start) = self.find_start_of_bulk_change(*partition, kind) {
+                    return Some(start);
+                }
+
+                // A periodic heartbeat, which has no cause, asks for a controlled shutdown.
                 let replicas = &self.partitions.get(*partition)?.state.replicas;
                 let mut brokers = replicas.iter().filter_map(|id| self.brokers.get(*id));
                 brokers.find(|broker| broker.host_state == BrokerState::Stopping)?.state_event
@@ -498,6 +502,36 @@ impl Observer {
             }
             _ => None,
         }
+    }
+
+    /// The fencing or unfencing that has changed a partition. The controller changes many
+    /// partitions in several steps, and only the first step names its cause.
+    fn find_start_of_bulk_change(
+        &self,
+        id: PartitionId,
+        kind: &EventKind,
+    ) -> Option<CausalEventId> {
+        if self.host.is_attached() {
+            return None;
+        }
+        let events = self.timeline.events();
+
+        // A partition without a leader has waited for the return of its new one.
+        if let EventKind::LeaderElected { leader: Some(leader), reason, .. } = kind
+            && *reason != PartitionElectionReason::Unclean
+            && let Some(lost) = events.ongoing_for_partition(TimelineKind::LeaderLost, id)
+        {
+            let returns = events.of_kind_since(TimelineKind::BrokerUp, lost.at_ms);
+            return Some(returns.filter(|entry| entry.broker == Some(*leader)).last()?.event);
+        }
+
+        let mut in_sync = self.partitions.get(id)?.last_event_isr.iter();
+        let fencing = in_sync.find_map(|broker| self.brokers.get(*broker)?.fencing)?;
+        let at_ms = events.entry_or_nearest_cause(fencing).ok()??.at_ms;
+
+        // Of several brokers that are fenced at once, the first step names the last one.
+        let fencings = events.of_kind_since(TimelineKind::Fenced, at_ms);
+        Some(fencings.take_while(|entry| entry.at_ms == at_ms).last()?.event)
     }
 
     /// Applies the controller's election to a partition, and returns its line. The first leader of

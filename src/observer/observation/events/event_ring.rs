@@ -63,6 +63,9 @@ pub(crate) struct ClusterEvent {
     /// following fields.
     #[serde(skip)]
     combined: Vec<ClusterEvent>,
+    /// The time of the last event that it combines.
+    #[serde(skip)]
+    last_at_ms: u64,
     /// Its position among all single events.
     #[serde(skip)]
     pub(super) arrival: u64,
@@ -369,6 +372,7 @@ impl EventRing {
                 .into(),
             detail: source.and_then(EventDetail::of_broker_event),
             combined: Vec::new(),
+            last_at_ms: new.at_ms,
             arrival: self.revision,
             topic: topic.cloned(),
             group: group.cloned(),
@@ -406,6 +410,7 @@ impl EventRing {
         }
 
         entry.topic = None;
+        entry.last_at_ms = single.at_ms;
         entry.open += single.open;
         if !entry.combined.is_empty() {
             entry.combined.push(single);
@@ -437,7 +442,7 @@ impl EventRing {
             && cause.broker == new.event.broker
             && let Ok(Some(previous)) = self.entry_or_nearest_cause(cause)
             && is_controller_decision(previous.kind)
-            && previous.at_ms == new.at_ms
+            && previous.last_at_ms == new.at_ms
         {
             return previous.cause;
         }
@@ -454,8 +459,15 @@ impl EventRing {
             let distance_ms = entry.at_ms.abs_diff(new.at_ms);
             let is_same_repair =
                 new.kind == TimelineEventKind::IsrExpanded && distance_ms <= REPAIR_WINDOW_MS;
+            // The steps of one failover follow each other, but all of them can take long.
+            let is_next_step = is_controller_decision(new.kind)
+                && new.cause.is_some()
+                && entry.cause == new.cause
+                && entry.last_at_ms.abs_diff(new.at_ms) <= REPAIR_WINDOW_MS;
             entry.kind == new.kind
-                && (is_same_repair || (distance_ms <= MERGE_WINDOW_MS && entry.cause == new.cause))
+                && (is_same_repair
+                    || is_next_step
+                    || (distance_ms <= MERGE_WINDOW_MS && entry.cause == new.cause))
                 && (new.kind != TimelineEventKind::Truncated || entry.broker == new.broker)
                 && (!new.is_ongoing || entry.open > 0)
         };
@@ -543,11 +555,16 @@ impl EventRing {
 
     /// The event that a broker's process has ended, is suspended or starts, while that lasts.
     pub(crate) fn ongoing_outage_of(&self, broker: BrokerId) -> Option<&ClusterEvent> {
-        use TimelineEventKind::{BrokerDied, BrokerStarting, BrokerStopped, Suspended};
+        use TimelineEventKind::{
+            BrokerDied, BrokerSilent, BrokerStarting, BrokerStopped, Suspended,
+        };
         let mut events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
         events.find(|entry| {
             entry.broker == Some(broker)
-                && matches!(entry.kind, BrokerDied | BrokerStopped | BrokerStarting | Suspended)
+                && matches!(
+                    entry.kind,
+                    BrokerDied | BrokerSilent | BrokerStopped | BrokerStarting | Suspended
+                )
         })
     }
 

@@ -28,6 +28,7 @@ impl Explainer<'_> {
             BrokerState::Stopping => (format!("Why is {name} stopping?"), broker.state_event),
             BrokerState::Running => (format!("What is wrong with {name}?"), None),
             BrokerState::Unknown => (format!("Why is the state of {name} unknown?"), None),
+            _ if broker.is_unreachable() => (format!("Why is {name} silent?"), broker.state_event),
             _ => (format!("Why is {name} down?"), broker.fencing.or(broker.state_event)),
         };
         let mut explanation = self.build_explanation(question, from, None);

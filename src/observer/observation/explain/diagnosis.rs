@@ -18,9 +18,8 @@ fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
         DiagnosisCause::DiskFailed | DiagnosisCause::DiskFull | DiagnosisCause::DiskDamaged => {
             TimelineEventKind::DiskFault
         }
-        DiagnosisCause::BrokerDown | DiagnosisCause::BrokerUnreachable => {
-            TimelineEventKind::BrokerDied
-        }
+        DiagnosisCause::BrokerDown => TimelineEventKind::BrokerDied,
+        DiagnosisCause::BrokerUnreachable => TimelineEventKind::BrokerSilent,
         DiagnosisCause::LinkDown | DiagnosisCause::ClientLinkDown => TimelineEventKind::LinkCut,
         DiagnosisCause::LinkLosesMessages => TimelineEventKind::LinkLossy,
         DiagnosisCause::SlowDisk => TimelineEventKind::DiskSlow,

@@ -159,6 +159,14 @@ impl Explainer<'_> {
         let mut explanation =
             explanation_of(format!("Why does {name} commit nothing in {partition}?"), Vec::new());
 
+        if stuck.is_unassigned {
+            let since_ms = self.time.at_ms.saturating_sub(*stalled_ms);
+            let text =
+                format!("{partition} has records and no member. {}", StuckGroup::UNASSIGNED_CAUSE);
+            explanation.steps.push(observed_step(since_ms, TimelineEventKind::GroupStable, text));
+            return explanation;
+        }
+
         // A leader that clients or followers cannot reach returns no records, and no error.
         let observed = self.partitions.by_name(&partition.topic, partition.partition);
         let leader = observed.and_then(|observed| observed.reachable_leader(self.liveness));

@@ -159,6 +159,9 @@ impl Explainer<'_> {
                     "{missing} joins the ISR when it is resumed and has fetched what it missed."
                 )
             }
+            BrokerAvailability::OnlyListed => {
+                format!("{missing} joins the ISR when it has fetched what it missed.")
+            }
             BrokerAvailability::Dead => {
                 format!(
                     "{missing} joins the ISR when it is started and has fetched what it missed."

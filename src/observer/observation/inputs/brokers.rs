@@ -49,11 +49,11 @@ impl Observer {
         let at_ms = self.timeline.now_ms();
         let events = self.timeline.events_mut();
         let event = events.allocate_host_event_id();
-        let Some(broker) = self
-            .brokers
-            .get(id)
-            .filter(|broker| broker.host_state != state || broker.state_event.is_none())
-        else {
+        let Some(broker) = self.brokers.get(id).filter(|broker| {
+            broker.host_state != state
+                || broker.state_event.is_none()
+                || broker.has_unreported_death()
+        }) else {
             // It is not new, or the broker is not known. Other events can still name this one as
             // their cause.
             events.link_cause(event, cause);
@@ -65,11 +65,22 @@ impl Observer {
             (BrokerState::Suspended, BrokerState::Running) => {
                 Some((TimelineEventKind::Resumed, format!("{name} resumed")))
             }
+            _ if broker.is_mere_silence(&state) => {
+                Some((TimelineEventKind::BrokerSilent, format!("{name} {}", state.description())))
+            }
+            (_, BrokerState::Silent { .. })
+                if broker.has_unreported_death() && !self.brokers.refusing().contains(&id) =>
+            {
+                let text = format!("{name} does not answer, and the cluster no longer lists it");
+                Some((TimelineEventKind::BrokerDied, text))
+            }
             _ => describe_process_state(name, &state),
         };
         // Without another cause, the end of a start, stop or suspension is caused by its beginning.
         let previous_event = broker.state_event;
-        let completes_previous = matches!(state, BrokerState::Running | BrokerState::Stopped);
+        let completes_previous = matches!(state, BrokerState::Running | BrokerState::Stopped)
+            || broker.has_unreported_death();
+        let has_ended = state.is_dead() && !broker.is_mere_silence(&state);
         let cause = if completes_previous { cause.or(previous_event) } else { cause };
 
         self.brokers.set_process_state(
@@ -79,7 +90,7 @@ impl Observer {
             events.since_ms,
             at_ms,
         );
-        if state.is_dead() {
+        if has_ended {
             self.controller.history_mut().end_term(id, at_ms);
         }
 

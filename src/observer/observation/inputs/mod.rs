@@ -15,6 +15,7 @@ use crate::client_counters::ConnectionTrafficReport;
 use crate::client_errors::{ClientErrorLog, SERIES_GAP_MS};
 use crate::pipelines::client_traffic::{LocalProcess, ObservedClientTraffic};
 use crate::rules::InvariantViolation;
+use crate::subscriptions::GroupSubscriptions;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_faults::{ActiveFault, FaultCategory, FaultId};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
@@ -147,6 +148,16 @@ impl Observer {
     /// Replaces the counts of clients by those of another observer.
     pub fn set_client_traffic(&mut self, traffic: ObservedClientTraffic) {
         *self.clients.traffic_mut() = traffic;
+    }
+
+    /// What clients have written and read.
+    pub fn client_traffic(&self) -> &ObservedClientTraffic {
+        self.clients.traffic()
+    }
+
+    /// Replaces the subscriptions of groups by the host's newest.
+    pub fn set_subscriptions(&mut self, subscriptions: GroupSubscriptions) {
+        self.coordinators.groups_mut().set_subscriptions(subscriptions);
     }
 
     /// Replaces the errors of clients by the host's newest.

@@ -182,8 +182,11 @@ impl Observer {
         };
         let affected: Vec<PartitionId> =
             self.partitions.iter().filter(is_affected).map(|partition| partition.id).collect();
+        let liveness = self.brokers.liveness().clone();
         for id in affected {
             self.update_partition(id, |partition| {
+                partition.expire_silent_leader(&liveness);
+
                 // A stall can have ended before the leader's outage. If not, it is reported again.
                 if partition.counted.leader.is_none() {
                     partition.stalled_since_ms = None;

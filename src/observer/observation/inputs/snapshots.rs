@@ -6,6 +6,7 @@
 use super::super::Observer;
 use super::super::diagnosis::Diagnoser;
 use super::super::snapshot_planner::is_small_cluster;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope, PartitionOffsetRange};
 use kafkarium_protocol::ids::BrokerId;
@@ -91,6 +92,10 @@ impl Observer {
                 self.brokers.liveness(),
                 self.clients.traffic(),
             );
+        }
+        if self.host.is_attached() {
+            let now = Instant::from_millis(now_ms);
+            self.coordinators.groups_mut().observe_subscriptions(self.metadata.image(), now);
         }
 
         self.brokers.judge_client_links(self.clients.errors(), now_ms);

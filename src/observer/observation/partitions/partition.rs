@@ -36,8 +36,10 @@ pub(crate) enum BrokerAvailability {
     },
     Starting,
     Suspended,
-    /// Its process has ended, or it cannot be reached.
+    /// Its process has ended, or it cannot be reached and no current metadata lists it.
     Dead,
+    /// It has not answered this machine, but its attached cluster counts it as alive.
+    OnlyListed,
 }
 
 /// The states of all brokers.
@@ -49,6 +51,14 @@ pub(crate) fn liveness_of(liveness: &LivenessByBroker, broker: BrokerId) -> Brok
 
 pub(crate) fn is_broker_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
     matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. })
+}
+
+/// Whether a broker counts as a leader and as a member of ISRs, even if it does not answer.
+fn is_broker_active(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
+    matches!(
+        liveness_of(liveness, broker),
+        BrokerAvailability::Up { .. } | BrokerAvailability::OnlyListed
+    )
 }
 
 /// A broker's report of its replica, if it changes something.
@@ -450,6 +460,21 @@ impl ObservedPartition {
         self.replica_reports.iter().find(|report| report.broker == broker)
     }
 
+    /// The leader, unless it is down. It may be out of this machine's reach.
+    pub(crate) fn active_leader(&self, liveness: &LivenessByBroker) -> Option<BrokerId> {
+        self.state.reachable_leader(|broker| is_broker_active(liveness, broker))
+    }
+
+    /// Notes that the last report of a leader that does not answer says nothing of the present.
+    pub(crate) fn expire_silent_leader(&mut self, liveness: &LivenessByBroker) {
+        if let Some(leader) = self.state.leader
+            && liveness_of(liveness, leader) == BrokerAvailability::OnlyListed
+        {
+            self.stalled_since_ms = None;
+            self.reset_role(leader);
+        }
+    }
+
     /// The leader that can be reached.
     pub(crate) fn reachable_leader(&self, liveness: &LivenessByBroker) -> Option<BrokerId> {
         self.state.reachable_leader(|broker| is_broker_up(liveness, broker))
@@ -558,9 +583,10 @@ impl ObservedPartition {
         now_ms: u64,
         liveness: &LivenessByBroker,
     ) -> PartitionTotalsContribution {
-        let leader = self.reachable_leader(liveness);
-        let is_stalled =
-            self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
+        let leader = self.active_leader(liveness);
+        let is_measured = self.reachable_leader(liveness).is_some();
+        let is_stalled = is_measured
+            && self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
         let is_under_replicated = self.state.is_under_replicated();
         let severity = match leader {
             None => PartitionSeverity::NoLeader,
@@ -572,15 +598,19 @@ impl ObservedPartition {
         let replica = |broker: &BrokerId| CountedReplica {
             broker: *broker,
             is_out_of_sync: !self.state.isr.contains(broker),
-            lag: self.replica_lag(*broker),
+            // The last log end of a broker that does not answer would pass for a growing lag.
+            lag: match liveness_of(liveness, *broker) {
+                BrokerAvailability::OnlyListed => 0,
+                _ => self.replica_lag(*broker),
+            },
         };
         let replicas: Vec<_> = self.state.replicas.iter().map(replica).collect();
         PartitionTotalsContribution {
             severity,
             is_under_replicated,
             leader,
-            records_per_s: if leader.is_some() { self.end_per_s } else { Rate::ZERO },
-            watermark_per_s: if leader.is_some() { self.watermark_per_s } else { Rate::ZERO },
+            records_per_s: if is_measured { self.end_per_s } else { Rate::ZERO },
+            watermark_per_s: if is_measured { self.watermark_per_s } else { Rate::ZERO },
             behind_max: replicas.iter().map(|replica| replica.lag).max().unwrap_or(0),
             bytes: self.size_bytes(),
             moving: self.reassignment_progress(),
@@ -592,7 +622,7 @@ impl ObservedPartition {
                 .state
                 .isr
                 .iter()
-                .filter(|broker| !is_broker_up(liveness, **broker))
+                .filter(|broker| !is_broker_active(liveness, **broker))
                 .count(),
             replicas,
         }
@@ -721,7 +751,7 @@ impl ObservedPartition {
             BrokerAvailability::Dead => return ReplicaSyncStatus::Dead,
             BrokerAvailability::Suspended => return ReplicaSyncStatus::Suspended,
             BrokerAvailability::Starting => return ReplicaSyncStatus::Starting,
-            BrokerAvailability::Up { .. } => {}
+            BrokerAvailability::Up { .. } | BrokerAvailability::OnlyListed => {}
         }
 
         if leader == Some(broker) {
@@ -744,7 +774,7 @@ impl ObservedPartition {
 
     /// Its row in the console.
     pub(crate) fn row(&self, liveness: &LivenessByBroker) -> PartitionRow {
-        let leader = self.reachable_leader(liveness);
+        let leader = self.active_leader(liveness);
         let severity = self.counted.severity;
         let replica = |broker: &BrokerId| {
             let report = self.replica_report(*broker);

@@ -29,6 +29,9 @@ pub(crate) struct ObservedReplica {
     pub(crate) persisted_end: i64,
     pub(crate) high_watermark: i64,
     pub(crate) size_bytes: u64,
+    /// See [`ReplicaStateReport::transactional_end`].
+    #[serde(skip)]
+    pub(crate) transactional_end: Option<i64>,
     /// It is out of sync, and has fetched records lately.
     #[serde(rename = "gains")]
     pub(crate) is_catching_up: bool,
@@ -60,6 +63,7 @@ impl ObservedReplica {
             persisted_end: report.persisted_end,
             high_watermark: report.high_watermark,
             size_bytes: report.size_bytes,
+            transactional_end: report.transactional_end,
             is_catching_up: false,
             fetched_at_ms: 0,
             epochs: known.or_else(new),
@@ -82,6 +86,7 @@ impl ObservedReplica {
             persisted_end: log_end,
             high_watermark: log_start,
             size_bytes: 0,
+            transactional_end: None,
             is_catching_up: false,
             fetched_at_ms: 0,
             epochs: None,

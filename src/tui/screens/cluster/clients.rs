@@ -224,6 +224,9 @@ fn draw_lag_history(pen: &mut Pen<'_>, group: &&GroupSummary, area: Rect) {
 fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
     match (group.trend, group.row.state) {
         (GroupLagTrend::RecordsDeleted, _) => ("records deleted", ColorRole::Dead),
+        _ if group.cause == Some(DiagnosisCause::BrokerUnreachable) => {
+            ("no answer", ColorRole::Dim)
+        }
         (_, GroupState::NoCoordinator) => ("no coordinator", ColorRole::Dead),
         (GroupLagTrend::Grows, _) => ("grows", ColorRole::Lag),
         (GroupLagTrend::Stuck, _) => ("no commits", ColorRole::Lag),

@@ -11,6 +11,9 @@ const HABIT_MS: u64 = 60_000;
 /// Markers and aborted records can leave a committed offset this far below the end.
 pub(crate) const MARKERS_MAX: i64 = 10;
 
+/// Some programs commit the offset of their last record instead of the next, and keep this lag.
+const OFF_BY_ONE_LAG: i64 = 1;
+
 /// A commit that moved the offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct ObservedCommit {
@@ -33,6 +36,9 @@ pub(super) struct CommitHistory {
     waiting: Option<(u64, i64)>,
     /// The longest recent wait for a commit, and when it ended.
     longest_wait: (u64, u64),
+    /// It is known that no waiting offset belongs to a transaction.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    excludes_markers: bool,
 }
 
 impl CommitHistory {
@@ -44,6 +50,7 @@ impl CommitHistory {
             commits: [None; 3],
             waiting: None,
             longest_wait: (0, 0),
+            excludes_markers: false,
         }
     }
 
@@ -68,6 +75,12 @@ impl CommitHistory {
 
         // A wait keeps its start until the next commit, or until no record waits.
         self.waiting = (self.waiting_records() > 0).then(|| self.waiting.unwrap_or((at_ms, end)));
+    }
+
+    /// Notes the offset from which on the log has no batch of a transaction, if that is known.
+    pub(super) fn set_transactional_end(&mut self, offset: Option<i64>) {
+        let position = self.committed.unwrap_or(self.first_end);
+        self.excludes_markers = offset.is_some_and(|offset| offset <= position);
     }
 
     fn record_commit(&mut self, at_ms: u64, waited_ms: u64) {
@@ -103,8 +116,9 @@ impl CommitHistory {
 
     /// How long records have waited without a commit; 0 if they may all be markers.
     pub(super) fn waited_ms(&self, now_ms: u64) -> u64 {
+        let allowance = if self.excludes_markers { OFF_BY_ONE_LAG } else { MARKERS_MAX };
         let waiting =
-            self.waiting.filter(|(_, end)| self.end > *end || self.waiting_records() > MARKERS_MAX);
+            self.waiting.filter(|(_, end)| self.end > *end || self.waiting_records() > allowance);
         waiting.map_or(0, |(since_ms, _)| now_ms.saturating_sub(since_ms))
     }
 
@@ -136,6 +150,19 @@ pub(super) fn commit_timeout_ms(interval_ms: Option<u64>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_few_offsets_wait_only_if_none_can_be_a_marker() {
+        let waits = |end, transactional_end| {
+            let mut history = CommitHistory::new(Some(20), end);
+            history.sample(0, Some(20), end, true);
+            history.set_transactional_end(transactional_end);
+            history.waited_ms(9_000) > 0
+        };
+
+        assert!(waits(22, Some(0)) && waits(28, Some(20)) && waits(31, None));
+        assert!(!waits(28, Some(21)) && !waits(28, None) && !waits(21, Some(0)));
+    }
 
     #[test]
     fn two_close_commits_keep_the_interval_of_a_regular_group() {

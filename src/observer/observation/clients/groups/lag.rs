@@ -376,12 +376,15 @@ impl ObservedGroup {
             matches!(self.state, GroupState::Stable | GroupState::Empty) && at_ms > self.since_ms;
         let mut sampled = BTreeMap::new();
         let mut add = |partition: &TopicAndPartition, committed: Option<i64>, end: i64| {
-            let mut history = self
-                .commits
-                .get(partition)
-                .copied()
-                .unwrap_or_else(|| CommitHistory::new(committed, end));
+            let (topic, number) = partition;
+            let mut history = self.commits.get(partition).copied().unwrap_or_else(|| {
+                // Without a member, no consumer can have begun at the end.
+                let is_unread = self.unassigned.contains(partition);
+                let first = if is_unread { context.log_start(topic, *number) } else { None };
+                CommitHistory::new(committed, first.unwrap_or(end))
+            });
             history.sample(at_ms, committed, end, is_regular);
+            history.set_transactional_end(context.transactional_end(topic, *number));
             sampled.insert(partition.clone(), history);
         };
 
@@ -399,7 +402,10 @@ impl ObservedGroup {
 
         // An attached cluster reports the offsets of a group later than its members.
         let knows_offsets = !self.is_share_group() && self.measured_ms != Some(0);
-        for partition @ (topic, number) in self.owners.keys() {
+        let unassigned = (self.state == GroupState::Stable).then_some(&self.unassigned);
+        for partition @ (topic, number) in
+            self.owners.keys().chain(unassigned.into_iter().flatten())
+        {
             if knows_offsets
                 && reported_offset(partition).is_none()
                 && let Some(end) = context.high_watermark(topic, *number)
@@ -414,6 +420,12 @@ impl ObservedGroup {
     /// The records that wait for a commit in the partitions that it reads.
     pub(super) fn waiting_records(&self) -> u64 {
         self.commits.values().map(|commits| commits.waiting_records().unsigned_abs()).sum()
+    }
+
+    /// The records in the partitions that have waited for a member for long.
+    pub(super) fn unassigned_records(&self) -> u64 {
+        let overdue = self.unassigned.iter().filter(|key| self.overdue_ms(key) > 0);
+        overdue.map(|key| self.commits[key].waiting_records().unsigned_abs()).sum()
     }
 
     /// The age of a record that its commit interval explains, in milliseconds.
@@ -571,11 +583,11 @@ impl ObservedGroup {
         self.histories.values().any(|history| history.len() >= COMMITS_SAMPLES)
     }
 
-    /// Whether a member reads a partition and commits nothing although records wait.
+    /// Whether the members commit nothing in a partition although records wait.
     fn has_stalled_member(&self, at_ms: u64) -> bool {
         self.state == GroupState::Stable
             && at_ms >= self.since_ms + STUCK_AFTER_MS
-            && self.owners.keys().any(|key| self.overdue_ms(key) > 0)
+            && self.owners.keys().chain(&self.unassigned).any(|key| self.overdue_ms(key) > 0)
     }
 
     /// The age of the record at a position, in milliseconds; `None` if it is unknown.
@@ -726,11 +738,12 @@ impl ObservedGroup {
     pub(super) fn overdue_ms(&self, key: &TopicAndPartition) -> u64 {
         let Some(commits) = self.commits.get(key) else { return 0 };
         let waited_ms = commits.waited_ms(self.checked_at_ms());
-        if waited_ms >= commit_timeout_ms(commits.interval_ms().or(self.commit_interval_ms)) {
-            waited_ms
+        let timeout_ms = if self.unassigned.contains(key) {
+            STUCK_AFTER_MS
         } else {
-            0
-        }
+            commit_timeout_ms(commits.interval_ms().or(self.commit_interval_ms))
+        };
+        if waited_ms >= timeout_ms { waited_ms } else { 0 }
     }
 
     /// The last minute of its lag in a partition, as the highest lag in each of `samples` periods.

@@ -20,6 +20,7 @@ pub use uncommitted::{ReadableRecords, UncommittedPartitions};
 use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
 use crate::pipelines::PipelineConsumerGroup;
+use crate::subscriptions::GroupSubscriptions;
 use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag};
 use kafkarium_base::time::Instant;
 use kafkarium_command::PartitionArg;
@@ -79,9 +80,12 @@ struct ObservedGroup {
     since_ms: u64,
     stable_until_ms: Option<u64>,
     lag: Option<u64>,
-    /// The topics in which that leaves out an assigned partition with records and no commit.
+    /// The topics in which that leaves out a partition with records and no commit.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     uncommitted_topics: BTreeSet<Arc<str>>,
+    /// Those partitions of them that no member reads.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    unassigned: BTreeSet<TopicAndPartition>,
     lag_history: TimeSeriesRing<u64>,
     /// The newest last.
     #[serde(with = "crate::once")]
@@ -172,6 +176,10 @@ pub(crate) trait ObservedGroupLookups {
     fn log_start(&self, _topic: &str, _partition: i32) -> Option<i64> {
         None
     }
+    /// An offset from which on the leader's log has no batch of a transaction, if one is known.
+    fn transactional_end(&self, _topic: &str, _partition: i32) -> Option<i64> {
+        None
+    }
     /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is
     /// none now.
     fn coordinator(&self, partition: i32) -> Option<BrokerId>;
@@ -199,6 +207,8 @@ pub(crate) trait ObservedGroupLookups {
 pub(crate) struct ObservedGroups {
     #[serde(with = "crate::once::values")]
     known: BTreeMap<Arc<str>, Arc<ObservedGroup>>,
+    #[serde(skip)]
+    subscriptions: GroupSubscriptions,
     /// When their coordinators last reported them.
     #[serde(skip)]
     reported_at: BTreeMap<Arc<str>, u64>,
@@ -418,6 +428,9 @@ impl ObservedGroups {
         let summary = |known: &Arc<ObservedGroup>| {
             let stuck = known.detail(1, context).stuck_summary(now_ms)?;
             // Before a first commit there is no lag.
+            if stuck.is_unassigned {
+                return Some(StuckGroup { behind: known.unassigned_records(), ..stuck });
+            }
             Some(StuckGroup {
                 behind: if stuck.behind > 0 { stuck.behind } else { known.waiting_records() },
                 ..stuck
@@ -612,6 +625,7 @@ impl ObservedGroup {
             stable_until_ms: None,
             lag: None,
             uncommitted_topics: BTreeSet::new(),
+            unassigned: BTreeSet::new(),
             lag_history: TimeSeriesRing::new(SAMPLE_MS, SAMPLES),
             rebalances: Arc::default(),
             owners: Arc::new(partition_owners(snapshot)),
@@ -654,7 +668,8 @@ impl ObservedGroup {
             !self.histories.contains_key(key)
                 || self.commits.get(key).is_some_and(|commits| commits.waited_ms(at_ms) > 0)
         });
-        if verdict_can_expire || awaits_commit {
+        let awaits_member = self.state == GroupState::Stable && !self.unassigned.is_empty();
+        if verdict_can_expire || awaits_commit || awaits_member {
             return false;
         }
 
@@ -726,7 +741,7 @@ impl ObservedGroup {
                 * size_of::<(TopicAndPartition, commits::CommitHistory)>()
             + self.lag_history.memory_bytes()
             + members * MEMBER_BYTES
-            + offsets * 3 * ENTRY_BYTES
+            + (offsets * 3 + self.unassigned.len()) * ENTRY_BYTES
             + rebalances
     }
 
@@ -875,14 +890,16 @@ impl ObservedGroup {
             self.snapshot.members.iter().map(to_group_member).collect();
         members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
 
-        // Its partitions are those with a committed offset, and those that a member has or will
-        // get.
+        // Its partitions are those with a committed offset, those that a member has or will get,
+        // and those with records that no member reads.
         let committed = each_committed_offset(&self.snapshot)
             .map(|(topic, partition, _)| PartitionName { topic: Arc::clone(topic), partition });
         let read = members
             .iter()
             .flat_map(|member| member.owns.iter().chain(&member.pending_assignment).cloned());
-        let names: BTreeSet<PartitionName> = committed.chain(read).collect();
+        let unread =
+            self.unassigned.iter().map(|(topic, number)| PartitionName::new(topic, *number));
+        let names: BTreeSet<PartitionName> = committed.chain(read).chain(unread).collect();
         let partition = |name: PartitionName| {
             let offsets = self.snapshot.offsets.get(&name.topic);
             let committed = offsets

@@ -2,9 +2,11 @@
 //! and the worst of each topic.
 //!
 //! Invariant: groups with the same trend are sorted by lag. Those that keep up are sorted by name,
-//! so their rows do not move with each commit.
+//! so their rows do not move with each commit. A large lag that lasts comes before them.
 
-use super::{COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS};
+use super::{
+    COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS, SAMPLES,
+};
 use kafkarium_view::{
     FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupSort, GroupState, GroupSummaries, GroupSummary,
     GroupSummaryOrder, GroupSummarySort, GroupsViewParameters, Measured,
@@ -17,11 +19,24 @@ use std::sync::Arc;
 const IDLE_MS: u64 = 600_000;
 /// The samples in the history of a row.
 const HISTORY_SAMPLES: usize = 12;
+/// A lag of this many records moves a row up even without a finding, if commits do not end it.
+const LARGE_LAG: u64 = 1_000;
+
+/// The sections of the list, from its top.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum SummarySection {
+    /// Its consumers run, and do not keep up.
+    Problem,
+    LargeLag,
+    Ordinary,
+    /// It has no consumer.
+    Ended,
+}
 
 /// The position of a group's row. The fields are compared in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct SummaryRank {
-    has_ended: bool,
+    section: SummarySection,
     trend: GroupLagTrend,
     lag: Reverse<u64>,
     index_by_name: usize,
@@ -178,12 +193,32 @@ impl ObservedGroup {
         // Groups without a problem keep their order, whichever state of a commit they are in.
         let is_without_problem = (GroupLagTrend::KeepsUp..=GroupLagTrend::Unknown).contains(&trend);
 
-        SummaryRank {
-            has_ended: self.state == GroupState::Empty && !self.commits_without_members(now_ms),
-            trend: if is_without_problem { GroupLagTrend::KeepsUp } else { trend },
-            lag: Reverse(if is_without_problem { 0 } else { self.lag.unwrap_or(0) }),
-            index_by_name,
-        }
+        let has_ended = self.state == GroupState::Empty && !self.commits_without_members(now_ms);
+        let is_harmless = matches!(trend, GroupLagTrend::KeepsUp | GroupLagTrend::Idle);
+
+        let section = if !has_ended && trend < GroupLagTrend::Behind {
+            SummarySection::Problem
+        } else if !is_harmless && self.has_large_lag() {
+            SummarySection::LargeLag
+        } else if has_ended {
+            SummarySection::Ended
+        } else {
+            SummarySection::Ordinary
+        };
+        let lag = self.lag.unwrap_or(0);
+        let (trend, lag) = match section {
+            SummarySection::LargeLag => (trend.min(GroupLagTrend::NoMember), lag),
+            _ if is_without_problem => (GroupLagTrend::KeepsUp, 0),
+            _ => (trend, lag),
+        };
+        SummaryRank { section, trend, lag: Reverse(lag), index_by_name }
+    }
+
+    /// Whether its lag has been large for longer than its commit interval explains.
+    fn has_large_lag(&self) -> bool {
+        let count = ((self.usual_delay_ms() / SAMPLE_MS) as usize).min(SAMPLES);
+        let recent = self.lag_history.newest_samples(count);
+        recent.len() == count && recent.iter().all(|lag| *lag >= LARGE_LAG)
     }
 
     /// Whether no consumer has used the group for long. The age of its lag shows that for the time
@@ -211,6 +246,7 @@ impl ObservedGroup {
             _ if self.deleted_unread > 0 => GroupLagTrend::RecordsDeleted,
             _ if self.is_lag_growing => GroupLagTrend::Grows,
             _ if self.is_stuck && self.state == GroupState::Stable => GroupLagTrend::Stuck,
+            Some(0) if has_no_consumer && !self.unassigned.is_empty() => GroupLagTrend::NoMember,
             None | Some(0) if has_no_consumer => GroupLagTrend::Idle,
             _ if has_no_consumer => GroupLagTrend::NoMember,
             None if !self.commits.is_empty() => GroupLagTrend::NoCommitYet,

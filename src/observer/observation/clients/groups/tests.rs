@@ -151,11 +151,11 @@ fn a_partition_without_a_commit_is_named_and_bounds_the_lag_only_if_fetches_are_
     use crate::pipelines::client_traffic::ObservedClientTraffic;
     use kafkarium_protocol::ids::{PartitionId, TopicId};
 
-    // Partition 8 is empty.
+    // Partition 8 is empty, and no member has partition 5.
     let snapshot = group("a", Classic::Stable, &[("m1", 0), ("m2", 7), ("m3", 8)]);
     let records_of = |_: &str, number| {
-        let start = if number == 8 { 100 } else { 0 };
-        Some(ReadableRecords {
+        let start = if matches!(number, 0 | 1 | 5 | 7) { 0 } else { 100 };
+        (number <= 8).then_some(ReadableRecords {
             partition: PartitionId::new(TopicId::NONE, number),
             offsets: Some(start..100),
         })
@@ -165,9 +165,17 @@ fn a_partition_without_a_commit_is_named_and_bounds_the_lag_only_if_fetches_are_
     for observes_fetches in [true, false] {
         let mut values = group_predicate_stats(&snapshot, GroupState::Stable, |_, _| Some(100))
             .expect("a coordinator");
-        UncommittedPartitions::find(&snapshot, || &traffic, records_of)
-            .apply_to(&mut values, observes_fetches);
-        assert_eq!(values.uncommitted, ["orders-7".parse().expect("a partition")]);
+        UncommittedPartitions::find(
+            &snapshot,
+            &GroupSubscriptions::default(),
+            || &traffic,
+            records_of,
+        )
+        .apply_to(&mut values, observes_fetches);
+        assert_eq!(
+            values.uncommitted,
+            ["orders-5", "orders-7"].map(|name| name.parse().expect("a partition"))
+        );
         assert_eq!((values.lag, values.is_lag_lower_bound), (Some(70), observes_fetches));
     }
 }

@@ -1,15 +1,19 @@
-//! The assigned partitions in which a group has not committed an offset. They have no lag, although
-//! records may wait there.
+//! The partitions of a group's topics in which it has not committed an offset. They have no lag,
+//! although records may wait there.
 
-use super::{ObservedGroups, group_state};
+use super::{ObservedGroups, TopicAndPartition, group_state};
 use crate::observation::partitions::ObservedPartitions;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
-use kafkarium_base::groups::SHARE_GROUP_TYPE;
+use crate::subscriptions::{GroupSubscriptions, MemberClient, topics_of_members};
+use kafkarium_base::groups::{LagWithoutCommit, SHARE_GROUP_TYPE};
+use kafkarium_base::time::Instant;
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::GroupPredicateValues;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::GroupState;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -22,11 +26,13 @@ pub struct ReadableRecords {
     pub offsets: Option<Range<i64>>,
 }
 
-/// What the assigned partitions without a committed offset mean for the lag of a group.
+/// What the partitions without a committed offset mean for the lag of a group.
 #[derive(Debug, Clone, Default)]
 pub struct UncommittedPartitions {
     /// Those with records that the group may have to process, by name.
     waiting: Vec<PartitionArg>,
+    /// Those of them that no member reads, unless the group rebalances.
+    unassigned: BTreeSet<TopicAndPartition>,
     /// A member has begun after the last record of a partition.
     has_begun_at_end: bool,
 }
@@ -36,22 +42,58 @@ impl UncommittedPartitions {
     /// `traffic` is only called if a partition has records and no commit.
     pub fn find<'a>(
         group: &GroupSnapshot,
+        subscriptions: &GroupSubscriptions,
         traffic: impl Fn() -> &'a ObservedClientTraffic,
         records_of: impl Fn(&str, i32) -> Option<ReadableRecords>,
     ) -> UncommittedPartitions {
         let mut found = UncommittedPartitions::default();
-        let exists = |topic: &str, number| records_of(topic, number).is_some();
+        if group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE) {
+            return found;
+        }
 
-        for ((topic, number), owner) in assigned_without_commit(group, exists) {
-            let Some(ReadableRecords { partition, offsets }) = records_of(topic, number) else {
-                continue;
-            };
-            let start = || traffic().start_offset(group, owner?, partition);
-            match offsets {
-                Some(offsets) if offsets.is_empty() => {}
-                Some(offsets) if start() >= Some(offsets.end) => found.has_begun_at_end = true,
-                _ => {
-                    found.waiting.push(PartitionArg { topic: topic.to_owned(), partition: number })
+        let former = if group.members.is_empty() { subscriptions.get(&group.group) } else { None };
+        let mut topics = topics_of_members(group);
+        for (topic, id) in former.into_iter().flat_map(|former| former.topics(group)) {
+            if records_of(topic, 0).is_some_and(|records| records.partition.topic == id) {
+                topics.insert(topic);
+            }
+        }
+
+        let owners = LazyCell::new(|| members_by_partition(group));
+        let rebalanced_at = group.rebalances.last().map(|last| last.at).unwrap_or_default();
+        let is_settled = matches!(group_state(group), GroupState::Stable | GroupState::Empty);
+        for topic in topics {
+            let committed = group.offsets.get(topic);
+            let has_commit = |number: &i32| committed.is_some_and(|all| all.contains_key(number));
+
+            for number in (0..).filter(|number| !has_commit(number)) {
+                let Some(ReadableRecords { partition, offsets }) = records_of(topic, number) else {
+                    break;
+                };
+                let owner = owners.get(&(topic, number));
+                let start_offset = || match owner {
+                    Some(owner) => {
+                        let client = MemberClient::of(owner);
+                        traffic().start_offset(
+                            &group.group,
+                            &client,
+                            partition,
+                            rebalanced_at,
+                            None,
+                        )
+                    }
+                    None => former?.start_offset(&group.group, partition, &traffic),
+                };
+
+                match LagWithoutCommit::of(offsets, start_offset) {
+                    LagWithoutCommit::NoRecords => {}
+                    LagWithoutCommit::BegunAtEnd => found.has_begun_at_end = true,
+                    LagWithoutCommit::Unknown => {
+                        found.waiting.push(PartitionArg { topic: topic.into(), partition: number });
+                        if is_settled && owner.is_none() {
+                            found.unassigned.insert((topic.into(), number));
+                        }
+                    }
                 }
             }
         }
@@ -74,37 +116,11 @@ impl UncommittedPartitions {
     }
 }
 
-/// The partitions without a committed offset that a group reads, each with its member.
-fn assigned_without_commit(
-    group: &GroupSnapshot,
-    exists: impl Fn(&str, i32) -> bool,
-) -> BTreeMap<(&str, i32), Option<&GroupMemberSnapshot>> {
-    let mut found = BTreeMap::new();
-    if group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE) {
-        return found;
-    }
-    let mut add = |topic, number, owner| {
-        if !group.offsets.get::<str>(topic).is_some_and(|offsets| offsets.contains_key(&number)) {
-            found.insert((topic, number), owner);
-        }
-    };
-
-    // In a rebalance, a partition can be between two members.
-    if group_state(group) != GroupState::Stable {
-        for topic in BTreeSet::from_iter(group.members.iter().flat_map(|member| &member.subscribes))
-        {
-            for number in (0..).take_while(|number| exists(topic, *number)) {
-                add(&**topic, number, None);
-            }
-        }
-    }
-
-    for member in &group.members {
-        for (topic, number) in &member.owns {
-            add(topic.as_str(), *number, Some(member));
-        }
-    }
-    found
+fn members_by_partition(group: &GroupSnapshot) -> BTreeMap<(&str, i32), &GroupMemberSnapshot> {
+    let owned = group.members.iter().flat_map(|member| {
+        member.owns.iter().map(move |(topic, number)| ((topic.as_str(), *number), member))
+    });
+    owned.collect()
 }
 
 impl ObservedGroups {
@@ -122,7 +138,30 @@ impl ObservedGroups {
             let offsets = log.zip(partition.high_watermark).map(|(log, end)| log.log_start..end);
             Some(ReadableRecords { partition: partition.id, offsets })
         };
-        UncommittedPartitions::find(&known.snapshot, || traffic, records_of)
+        UncommittedPartitions::find(&known.snapshot, &self.subscriptions, || traffic, records_of)
+    }
+
+    /// The topics to which a group subscribes, or subscribed when it last had members.
+    pub(crate) fn subscribed_topics(&self, name: &str) -> BTreeSet<&str> {
+        let Some(known) = self.known.get(name) else { return BTreeSet::new() };
+        match self.subscriptions.get(name) {
+            Some(former) if known.snapshot.members.is_empty() => {
+                former.topics(&known.snapshot).map(|(topic, _)| topic).collect()
+            }
+            _ => topics_of_members(&known.snapshot),
+        }
+    }
+
+    pub(crate) fn set_subscriptions(&mut self, subscriptions: GroupSubscriptions) {
+        self.subscriptions = subscriptions;
+    }
+
+    /// Takes the subscriptions from the last reports, because an attached cluster has no events.
+    pub(crate) fn observe_subscriptions(&mut self, image: &MetadataImage, now: Instant) {
+        self.subscriptions.forget_deleted_groups(|name| self.known.contains_key(name));
+        for known in self.known.values() {
+            self.subscriptions.observe(&known.snapshot, image, now);
+        }
     }
 
     /// Stores the result for the views.
@@ -130,9 +169,16 @@ impl ObservedGroups {
         let topics = found.topics();
         // Recorded states share a group until it changes.
         if let Some(known) = self.known.get_mut(name)
-            && known.uncommitted_topics != topics
+            && (known.uncommitted_topics != topics || known.unassigned != found.unassigned)
         {
-            Arc::make_mut(known).uncommitted_topics = topics;
+            let known = Arc::make_mut(known);
+            known.uncommitted_topics = topics;
+
+            // A member that gets such a partition may begin at its end.
+            for partition in known.unassigned.difference(&found.unassigned) {
+                known.commits.remove(partition);
+            }
+            known.unassigned.clone_from(&found.unassigned);
         }
     }
 

@@ -10,6 +10,7 @@ use crate::run::SimPhase;
 use crate::run::timeline::SimTimeline;
 use crate::world::{SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
+use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
@@ -301,8 +302,8 @@ impl ClusterCommandHost for SimTimeline {
         self.run_mut().world.disconnect_clients(client, broker)
     }
 
-    fn group_member_ids(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>> {
-        self.world().nodes.get(&coordinator)?.broker.as_ref()?.group_member_ids(group)
+    fn group_members(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<NamedMember>> {
+        self.world().nodes.get(&coordinator)?.broker.as_ref()?.group_members(group)
     }
 
     fn force_rebalance(

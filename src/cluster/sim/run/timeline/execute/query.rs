@@ -188,7 +188,7 @@ fn find_uncommitted(world: &World, group: &GroupSnapshot) -> UncommittedPartitio
 
     // A condition is evaluated after every event, and most need no copy of the traffic.
     let traffic = LazyCell::new(|| world.client_traffic());
-    UncommittedPartitions::find(group, || &*traffic, records_of)
+    UncommittedPartitions::find(group, world.subscriptions(), || &*traffic, records_of)
 }
 
 /// The partitions that a share group reads, as their leaders report them.

@@ -1,0 +1,70 @@
+//! Derives from the poller whether a broker answers, and what the cluster says of it.
+//!
+//! Not here: what follows from both (`observation/brokers/polled.rs`).
+
+use super::poller::ClusterPoller;
+use kafkarium_client::ClientRequestErrorKind;
+use kafkarium_engine::observe::QuorumNodeStatus;
+use kafkarium_observer::observation::{BrokerContact, BrokerListing};
+use kafkarium_protocol::ids::BrokerId;
+
+impl ClusterPoller {
+    pub(super) fn contact_with(&self, id: BrokerId) -> BrokerContact {
+        match self.unresponsive.get(&id).map(|failure| failure.error.kind) {
+            Some(ClientRequestErrorKind::ConnectionRefused) => BrokerContact::Refuses,
+            Some(_) => BrokerContact::Silent,
+            None if self.responding.contains_key(&id) => BrokerContact::Answers,
+            None => BrokerContact::NotYet,
+        }
+    }
+
+    /// Whether a broker keeps the metadata current, or a bootstrap server has just returned it.
+    pub(super) fn has_current_metadata(&self) -> bool {
+        self.remote.nodes.keys().any(|id| {
+            !self.unresponsive.contains_key(id) && !self.remote.returning_brokers.contains(id)
+        })
+    }
+
+    /// Whether every broker is unresponsive, and the network may be the cause.
+    pub(super) fn has_lost_contact(&self) -> bool {
+        self.remote.nodes.keys().all(|id| self.unresponsive.contains_key(id))
+            && self.unresponsive.keys().any(|id| self.contact_with(*id) == BrokerContact::Silent)
+    }
+
+    /// `is_confirmed`: the metadata is current, and the controller is not known to be missing.
+    pub(super) fn listing_of(&self, id: BrokerId, is_confirmed: bool) -> BrokerListing {
+        let remote = &self.remote;
+        // Redpanda keeps listing a dead broker, and only moves its leaders.
+        let is_replaced = || {
+            remote.is_redpanda
+                && self.unresponsive.contains_key(&id)
+                && remote.image.partitions().all(|(.., state)| state.leader != Some(id))
+        };
+
+        if !remote.is_listed(id) || (is_confirmed && is_replaced()) {
+            BrokerListing::Omitted
+        } else if is_confirmed {
+            BrokerListing::Listed
+        } else {
+            BrokerListing::Unconfirmed
+        }
+    }
+
+    /// The place of a broker in the quorum, if the controller has seen it since it fell silent.
+    pub(super) fn reported_quorum_status(&self, id: BrokerId) -> Option<QuorumNodeStatus> {
+        let remote = &self.remote;
+        if remote.lacks_controller() || remote.is_quorum_outdated || !remote.is_listed(id) {
+            return None;
+        }
+
+        if let Some(quorum) = &remote.quorum {
+            let is_from_before = self.unresponsive.get(&id).is_some_and(|failure| {
+                failure.last_response_ms.is_some() && quorum.confirmed_ms < Some(failure.since_ms)
+            });
+            if is_from_before || quorum.members.get(&id)?.is_absent {
+                return None;
+            }
+        }
+        Some(remote.quorum_node_status(id)).filter(|status| status.epoch >= 0)
+    }
+}

@@ -1,0 +1,116 @@
+//! What a cluster counts and names while no console watches it.
+
+use crate::support::live::{execute, execute_err, execute_ok, reply_data, start};
+use crate::support::{assert_contains, eventually};
+use kafkarium_command::Reply;
+use kafkarium_config::options::Durability;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+#[test]
+fn a_subscription_outlives_its_members_until_something_is_deleted() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    let run = |line: String| execute_ok(&cluster, &line);
+
+    for (name, protocol, deletion) in [
+        ("a", "classic", "group delete a"),
+        ("b", "consumer", "group delete-offsets b b"),
+        ("c", "classic", "topic delete c"),
+    ] {
+        run(format!("topic create {name} --partitions 1"));
+        run(format!("produce {name} --count 5"));
+        run(format!("consume {name} --group {name} --protocol {protocol} --max 5"));
+        run(format!("topic alter {name} --partitions 3"));
+        run(format!("wait lag {name} = 0 --within 60s"));
+
+        run(format!("produce {name} --count 5 --partition 1"));
+        let error = execute_err(&cluster, &format!("expect lag {name} = 0"));
+        assert_contains(&error, "in 1 partition with records");
+
+        run(deletion.to_owned());
+        run(format!("topic create {name} --partitions 3 --if-not-exists"));
+        run(format!("produce {name} --count 5 --partition 1"));
+        // This commits without a subscription, as a consumer that assigns itself a partition does.
+        run(format!("group reset {name} {name}-0 --to latest --execute"));
+        run(format!("wait lag {name} = 0 --within 60s"));
+    }
+}
+
+#[test]
+fn text_names_internal_partitions_and_lessons_compare_it_without_them() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    execute_ok(&cluster, "topic create orders --partitions 3");
+    execute_ok(&cluster, "group reset billing orders --to latest --execute");
+    let check = |line, note| {
+        let Reply::Done { text, compared_text, data, .. } = execute(&cluster, line) else {
+            panic!("{line} has failed")
+        };
+        assert_contains(&text, note);
+        assert!(!format!("{}{data}", compared_text.expect("it differs")).contains("internal"));
+    };
+
+    check("broker list", " internal)");
+    execute_ok(&cluster, "stop 2");
+    check("status", "53 under-replicated (50 internal");
+    execute_ok(&cluster, "start 2");
+    execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
+    check("elect preferred", " internal) have new leaders.");
+}
+
+#[test]
+fn a_member_is_evicted_by_the_name_that_it_is_shown_with() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    execute_ok(&cluster, "topic create orders");
+
+    for (group, form) in [("a", "a …END"), ("b", "'b …END'"), ("c", "...END"), ("d", "d")] {
+        execute_ok(&cluster, &format!("consume orders --group {group} --name {group}"));
+        execute_ok(&cluster, &format!("wait members {group} = 1 --within 60s"));
+        let described = reply_data(&cluster, &format!("group describe {group}"));
+        let id = described["members"][0]["member"].as_str().expect("a member");
+        let end = &id[id.len() - 4..];
+
+        execute_err(&cluster, &format!("evict {group} other …{end}"));
+        let evicted = reply_data(&cluster, &format!("evict {group} {}", form.replace("END", end)));
+        assert_eq!(evicted["members"][0], id);
+    }
+}
+
+#[test]
+fn losses_are_known_after_more_events_than_the_history_keeps() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    execute_ok(&cluster, "topic create orders");
+    execute_ok(&cluster, "produce orders --count 10");
+
+    // Commands of the host itself would feed its observer.
+    while !cluster.events_after(2_000).1 {
+        for line in ["topic create test --partitions 600", "topic delete test"] {
+            let mut command = crate::support::client_command();
+            command.args(line.split(' ')).args(["-b", &cluster.bootstrap_servers()]);
+            assert!(command.output().expect("it runs").status.success(), "{line}");
+        }
+    }
+    execute_ok(&cluster, "wait lost = 0 --within 60s");
+}
+
+#[test]
+fn a_removed_request_version_is_one_finding_and_one_event() {
+    const LIST_OFFSETS_V0: &[u8] = b"\0\0\0\x10\0\x02\0\0\0\0\0\x01\0\x06burrow";
+
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    for address in cluster.bootstrap_servers().split(',') {
+        let mut stream = TcpStream::connect(address).expect("connects");
+        stream.write_all(LIST_OFFSETS_V0).expect("written");
+        assert!(!matches!(stream.read(&mut [0; 16]), Ok(1..)), "the connection is closed");
+    }
+
+    let why = eventually("the finding", || {
+        Some(execute_ok(&cluster, "status --why --for 1s")).filter(|why| why.contains("3 times"))
+    });
+    assert_eq!(why.matches("burrow sends ListOffsets version 0.").count(), 1, "{why}");
+    assert_eq!(format!("{:?}", cluster.events_after(0).0).matches("ClientRefused").count(), 1);
+}
