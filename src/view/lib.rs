@@ -345,6 +345,9 @@ pub struct ClusterHostView {
     pub quit_loses: Option<String>,
     /// The simulated cluster that is shown; `None` on a live cluster.
     pub world: Option<SimulationInfo>,
+    /// The speed that `speed` has set, in thousandths of real time. Unlike that of the view's
+    /// clock, it holds during a pause, and a lesson does not slow it. `None`: it cannot be set.
+    pub speed_permille: Option<u32>,
     /// The state of the connection to an attached cluster; `None` if this process hosts the
     /// cluster.
     pub attached: Option<AttachedClusterStatus>,
@@ -549,7 +552,7 @@ pub enum ReplicaSyncStatus {
     /// Its broker is down.
     Dead,
     /// Its broker is down and the partition waits for it: it is an eligible leader replica, or the
-    /// last one in the ISR.
+    /// last one in the ISR. The only replica of a partition is just `Dead`.
     LastComplete,
     /// Its broker is suspended.
     Suspended,

@@ -155,6 +155,7 @@ impl ConsoleBackend for LiveBackend {
         self.set_message_capture(request.wire.is_some());
         let host = &self.cluster.inner.host;
         let mut view = host.lock_observer().view(request);
+        view.host.speed_permille = Some(host.clock.speed_permille());
 
         if let Some(request) = &request.wire {
             let clock = &host.clock;

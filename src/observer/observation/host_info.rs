@@ -105,6 +105,7 @@ impl HostInfo {
             notice: self.notice.clone(),
             quit_loses: self.setup.quit_loses.clone(),
             world: None,
+            speed_permille: None,
             // The host of an attached cluster adds the details.
             attached: self.is_attached.then(AttachedClusterStatus::default),
         }

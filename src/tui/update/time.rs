@@ -112,10 +112,7 @@ pub(crate) fn start_new_branch(_: &mut Model) -> Vec<Cmd> {
 pub(crate) fn chosen_speed_permille(model: &Model) -> u32 {
     match model.past {
         Some(past) => past.speed_permille,
-        None => match model.view.clock {
-            ViewTimeMode::Live { speed_permille } => speed_permille,
-            _ => NORMAL_SPEED,
-        },
+        None => model.view.host.speed_permille.unwrap_or(NORMAL_SPEED),
     }
 }
 

@@ -733,6 +733,7 @@ impl ConsoleBackend for InteractiveSim {
             is_past: self.timeline.is_in_the_past(),
             next_event: self.timeline.next_observed_event(),
         });
+        view.host.speed_permille = Some(self.speed_permille);
         view.host.http.clone_from(&self.http_url);
         view.lesson = self.lesson_view();
 

@@ -660,6 +660,7 @@ impl ConsoleBackend for FakeCluster {
             },
             host: ClusterHostView {
                 world: None,
+                speed_permille: None,
                 attached: None,
                 http: None,
                 settings: None,
