@@ -181,6 +181,7 @@ impl Supervisor {
         let newest_image = images.max_by_key(|image| (image.epoch, image.end_offset));
         observed.observe_new_events(&self.host.clock, &self.host.history, newest_image);
         observed.observer.set_subscriptions(self.host.lock_subscriptions().clone());
+        observed.observer.set_host_delays(self.host.delays());
         for snapshot in &snapshots {
             observed.observer.apply_snapshot(snapshot);
         }

@@ -181,7 +181,7 @@ impl Supervisor {
             .thread_name("sockets")
             .enable_all()
             .build()?;
-        let min_session_timeout_ms = config.group_min_session_timeout_ms;
+        let session_timeout_ms = kafkarium_workload::demo::session_timeout_ms(&config);
         let observer = Observer::new(observer_config(&options, &config));
         let host = Arc::new(LiveHostState::new(rng.fork("links"), observer));
         host.clock.set_speed(options.speed.permille);
@@ -199,7 +199,7 @@ impl Supervisor {
             external_clients: AtomicUsize::new(0),
             observer_thread: Mutex::default(),
             add_broker_lock: Mutex::default(),
-            workload: WorkloadTasks::new(runtime.handle().clone(), "", min_session_timeout_ms),
+            workload: WorkloadTasks::new(runtime.handle().clone(), "", session_timeout_ms),
             manifest: Mutex::new(manifest),
             rng: Mutex::new(rng),
             runtime,
@@ -902,6 +902,7 @@ impl Supervisor {
             return;
         }
 
+        self.workload.stop_demo_and_wait();
         self.workload.shut_down();
 
         // This works while time is paused, too. All are ended at once, then each is waited for.

@@ -10,7 +10,7 @@ mod metadata;
 pub(super) mod partitions;
 mod snapshots;
 
-use super::{HostEventDescription, NetworkLinkReport, Observer};
+use super::{HostDelays, HostEventDescription, NetworkLinkReport, Observer};
 use crate::client_counters::ConnectionTrafficReport;
 use crate::client_errors::{ClientErrorLog, SERIES_GAP_MS};
 use crate::pipelines::client_traffic::{LocalProcess, ObservedClientTraffic};
@@ -80,6 +80,11 @@ impl Observer {
             self.host.set_notice(notice);
             self.changes.record_state_change();
         }
+    }
+
+    /// Sets where a live host has seen delays. Called before each round of snapshots.
+    pub fn set_host_delays(&mut self, delays: HostDelays) {
+        self.brokers.io_mut().set_host_delays(delays);
     }
 
     /// Adds an event of the host. The returned id is the cause of what follows.
