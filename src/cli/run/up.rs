@@ -14,24 +14,28 @@ use crate::cli::learn::replay;
 use clap::{ArgGroup, Args};
 use kafkarium_command::{Command, Reply};
 use kafkarium_config::options::ClusterOptions;
-use kafkarium_live::LiveBackend;
+use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_player::LessonBackend;
 use kafkarium_player::RunLinkReplay;
 use kafkarium_sim::interactive::{RunLink, SimOrigin};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUseErrorPage};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions, StartMessage};
+use kafkarium_tui::terminal::session::PlainInputEvent;
 use kafkarium_view::lesson_model::Lesson;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// How long the first frame may wait for the brokers.
 const READY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How often the brokers are checked until the ready file is written.
+/// How long the first line of plain mode may wait for the demo workload.
+const DEMO_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often the brokers and the demo workload are checked while they start.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options without a use in a simulated cluster, which are refused.
@@ -107,6 +111,15 @@ fn announce_when_ready(
     }
 }
 
+/// Waits until the demo workload has its topics and its group, the deadline has passed, or the
+/// process has to end.
+fn await_demo(cluster: &LiveCluster, deadline: Instant, shutdown: &AtomicBool) {
+    while Instant::now() < deadline && !shutdown.load(Ordering::Acquire) && !cluster.is_demo_ready()
+    {
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
 impl UpArgs {
     /// Shows the cluster until the user quits.
     pub(crate) fn run(&self) -> CliResult {
@@ -178,7 +191,14 @@ impl UpArgs {
                 scope.spawn(move || announce_when_ready(hosted, ready, has_demo, &stopped));
             }
             if self.console.is_line_mode() {
-                self.console.run_line_mode(&mut backend, &shutdown, false)
+                let starts_demo = has_demo && (!is_ready || cluster.has_started_demo());
+                let deadline = Instant::now() + DEMO_TIMEOUT;
+                let on_input = |event| {
+                    if starts_demo && event == PlainInputEvent::FirstLine {
+                        await_demo(cluster, deadline, &shutdown);
+                    }
+                };
+                self.console.run_line_mode_with(&mut backend, &shutdown, false, &on_input)
             } else {
                 run::run_console(LessonBackend::new(backend), console)
                     .map(|_| ())
