@@ -7,9 +7,9 @@
 //! (`supervisor.rs`).
 
 use crate::ack_audit::AUDIT_TIMEOUT;
-use crate::clock::NORMAL_SPEED;
 use crate::handle::LiveCluster;
 use crate::history::BrokerExitReason;
+use crate::simulator_only::simulator_only_reason;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::is_broker_alive;
 use kafkarium_admin::Transport;
@@ -51,8 +51,6 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const RATES_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How often a predicate is checked while no event arrives.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
-/// The lowest speed of a live cluster, in thousandths of real time.
-const MIN_SPEED: u32 = 100;
 
 /// The result of one check of [`LiveCluster::poll_until`].
 struct Polled<T> {
@@ -153,11 +151,6 @@ impl LiveCluster {
     }
 
     fn execute_speed(&self, permille: u32) -> Reply {
-        if !(MIN_SPEED..=NORMAL_SPEED).contains(&permille) {
-            return Reply::unavailable(
-                "a live cluster runs at 1 to 0.1: slower worlds are simulated ones",
-            );
-        }
         self.inner.set_speed(permille);
         Reply::success(format!("Time runs at {}.", f64::from(permille) / 1_000.0))
     }
@@ -184,28 +177,14 @@ impl LiveCluster {
 
 impl ClusterCommandHost for LiveCluster {
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
+        if let Some(reason) = simulator_only_reason(command) {
+            return Some(Reply::unavailable(reason));
+        }
+
         Some(match command {
             Command::Pause => self.execute_pause(true),
             Command::Run { far: RunCommandDuration::Unlimited } => self.execute_pause(false),
             Command::Speed { speed } => self.execute_speed(speed.permille),
-
-            Command::Run { .. }
-            | Command::Step { .. }
-            | Command::Rewind { .. }
-            | Command::Branch => Reply::unavailable(
-                "only a simulated world can be stepped and rewound: `kafkarium up --sim` has one",
-            ),
-            Command::Url { .. } => Reply::unavailable(
-                "only the run of a simulated cluster has a link: `kafkarium up --sim` has one",
-            ),
-            Command::Plant { .. } => Reply::unavailable(
-                "only a simulated world's brokers can be given a bug of Kafka's history: \
-                 `kafkarium up --sim` has one",
-            ),
-            Command::Message(_) | Command::Break { .. } => Reply::unavailable(
-                "only a simulated world's messages can be stopped one by one: `kafkarium up \
-                 --sim` has one",
-            ),
             _ => return None,
         })
     }
