@@ -708,7 +708,12 @@ fn start_schema_registry(live: &LiveCluster) -> io::Result<HttpServer> {
 
 fn reply_to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
     match reply {
-        Reply::Done { text, data, .. } => Ok(Answer { text, data }),
+        Reply::Done { text, data, warnings, .. } => {
+            for warning in warnings {
+                eprintln!("kafkarium: warning: {warning}");
+            }
+            Ok(Answer { text, data })
+        }
         Reply::Failed { reason, exit_code: Reply::TIMED_OUT, .. } => {
             Err(Error::TimedOut { line: line.to_owned(), reason })
         }

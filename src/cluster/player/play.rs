@@ -503,6 +503,14 @@ impl LineOutput {
             Reply::Done { text, .. } if must_fail => {
                 Err(format!("it was not refused: {}", trim_lines(&text)))
             }
+            Reply::Done { text, warnings, .. }
+                if matches!(command, Command::Topic(_)) && command.deletes_data() =>
+            {
+                let compared = trim_lines(&text);
+                let mut shown = compared.clone();
+                shown.extend(warnings.iter().map(|warning| format!("\nWarning: {warning}.")));
+                Ok(LineOutput { compared, shown })
+            }
             Reply::Done { text, compared_text, .. } => {
                 let compared = trim_lines(compared_text.as_ref().unwrap_or(&text));
                 Ok(LineOutput { compared, shown: trim_lines(&text) })
