@@ -81,7 +81,8 @@ impl ClusterIdentity {
             }
             IdSource::BootstrapServer(server) if bootstrap_server.is_none() => format!(
                 "it is a broker of another cluster ({found}) than the bootstrap server {server} \
-                 ({id}), which advertises this address: check advertised.listeners, or the tunnel"
+                 ({id}), which advertises this address: the cluster was replaced, or \
+                 advertised.listeners or a tunnel is wrong"
             ),
             IdSource::BootstrapServer(_) => format!(
                 "it is a broker of another cluster ({found}) than the one with which this client \

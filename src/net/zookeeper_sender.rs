@@ -11,10 +11,11 @@
 use crate::address::BrokerAddress;
 use crate::config::ConnectionConfig;
 use crate::connection::{
-    self, ClientTransportEvent, ConnectError, ConnectionActivityTracker, UnsentClientRequest,
+    self, ClientTransportEvent, ConnectError, ConnectionActivityTracker, ConnectionCloseReason,
+    UnsentClientRequest,
 };
 use crate::zookeeper::{QueuedRequest, ZooKeeperBroker, ZooKeeperConnections};
-use kafkarium_client::{ClientRequestError, ClientRequestResult};
+use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, ClientRequestResult};
 use kafkarium_protocol::codec::Request;
 use std::io;
 use std::sync::PoisonError;
@@ -72,7 +73,12 @@ fn queue_of(
         let mut current = receiver.blocking_recv();
         let ended = runtime.block_on(serve_queue(&address, &config, &mut current, receiver));
         if let (Err(error), Some(unanswered)) = (ended, current) {
-            let _ = unanswered.result.send(failure(&address, error));
+            let kind = match error.kind {
+                ConnectionCloseReason::OtherCluster => ClientRequestErrorKind::OtherCluster,
+                _ => ClientRequestErrorKind::Connection,
+            };
+            let error = ClientRequestError::new(kind, format!("{address}: {error}"));
+            let _ = unanswered.result.send(ClientRequestResult::Failed(error));
         }
     })?;
 

@@ -46,6 +46,8 @@ pub struct AttachedBackend {
     shown_prompt: Option<u64>,
     /// The replacement of the cluster that the last view has reported.
     shown_replacement: Option<ClusterReplacement>,
+    /// Since when the views show the present cluster, in milliseconds.
+    shown_since_ms: u64,
 }
 
 /// The commands. Those that an attached cluster cannot execute come last, with the reason.
@@ -81,6 +83,7 @@ impl AttachedBackend {
             shown_age_s: None,
             shown_prompt: None,
             shown_replacement: None,
+            shown_since_ms: 0,
         }
     }
 
@@ -110,6 +113,7 @@ impl ConsoleBackend for AttachedBackend {
         let replacement = self.cluster.replacement();
         if replacement != self.shown_replacement {
             self.shown_replacement = replacement;
+            self.shown_since_ms = self.cluster.inner.now_ms();
             self.paused_at_ms = None;
             self.requests.encodings = EncodingsLookup::default();
         }
@@ -132,7 +136,7 @@ impl ConsoleBackend for AttachedBackend {
         }
 
         self.shown_prompt = observed.faults.prompt().map(|prompt| prompt.id);
-        let last_response_ms = observed.coverage.last_response_ms.unwrap_or(0);
+        let last_response_ms = observed.coverage.last_response_ms.unwrap_or(self.shown_since_ms);
         drop(observed);
 
         let stale_ms = if is_paused {

@@ -58,7 +58,7 @@ fn an_advertised_address_in_another_cluster_is_refused() {
     let remote = ServerProcess::start_with(port, 1, &flags, |_| ());
     remote.ctl("produce orders --value remote");
     for line in [
-        "topic delete orders",
+        "topic empty orders",
         "produce orders --value x",
         "consume orders",
         "consume orders --group g",
@@ -70,6 +70,10 @@ fn an_advertised_address_in_another_cluster_is_refused() {
             "{line}: {message}"
         );
     }
+
+    // The bootstrap server itself passes this request on to its controller.
+    run(&mut kafkarium_command(remote.folder()), &format!("topic delete orders -b {tunnel}"));
+    assert!(!remote.ctl("topic list").contains("orders"));
     assert_eq!(local.ctl("consume orders"), "orders-0@0 local");
 }
 

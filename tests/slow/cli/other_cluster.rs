@@ -147,6 +147,10 @@ fn lines_of(routes: &[CommandRoute]) -> Vec<String> {
         parse_line(line)
             .is_ok_and(|command| !command.is_console_local() && routes.contains(&command.route()))
     });
+    // Its default of 30 s takes a debug build as long as all the other verbs.
+    if let Some(chaos) = examples.iter_mut().find(|line| *line == "chaos") {
+        *chaos += " --for 1s";
+    }
     assert!(examples.len() > 25, "{examples:?}");
     SHELL_LINES.map(str::to_owned).into_iter().chain(examples).collect()
 }
