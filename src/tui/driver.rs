@@ -184,7 +184,14 @@ impl ConsoleModelDriver {
             Cmd::Lesson(LessonReaderAction::Open(_) | LessonReaderAction::Leave) => {
                 self.close_tails(backend);
             }
-            Cmd::Submit(_) => self.outbox.push(cmd.clone()),
+            Cmd::Submit(_) => {
+                self.outbox.push(cmd.clone());
+                // A simulated cluster runs the line at once, so a key that is typed ahead needs a
+                // new view, for example to find the next event.
+                if self.model.view.host.world.is_some() {
+                    self.last_request = None;
+                }
+            }
             _ => {}
         }
 
