@@ -41,6 +41,10 @@ const LONG_HELP: &str = "\
 Input is UTF-8, or UTF-16 with a byte-order mark. Lines end with LF or CRLF. An empty line is an \
                          empty value in text; JSON and CSV skip it.
 
+The murmur2 hash of a key decides its partition, as in Kafka's Java client. librdkafka and kcat \
+                         use CRC32 by default, so use --partition to replace or delete their \
+                         keys. A partitioner in the client's settings is ignored.
+
 CSV needs a header line. Cells are separated by commas, semicolons or tabs. These columns are \
                          parts of the record, in upper or lower case:
 
@@ -283,6 +287,9 @@ impl ProduceArgs {
 
         self.require_ports(if reads_input { "writing standard input" } else { "a login" })?;
         self.cluster.check_writable()?;
+        if produce.records.partition.is_none() {
+            output::print_warnings(self.cluster.settings()?.partitioner_warning());
+        }
 
         let run = ProduceRun { produce, entrance: self.entrance(), format: self.options.output };
         self.open_source(produce, reads_input)
