@@ -30,6 +30,8 @@ mod request_batch;
 pub mod scram_users;
 pub mod stall;
 pub mod tcp_transport;
+#[cfg(test)]
+mod tcp_transport_tests;
 pub mod tls;
 mod token;
 mod token_parser;

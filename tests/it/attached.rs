@@ -3,7 +3,6 @@
 
 use crate::support::attached::{attach, execute_ok, run_line, view_request};
 use crate::support::child_process::OutputInTime;
-use crate::support::metadata::wait_for_topic;
 use crate::support::{ServerProcess, client_command, eventually, start_live_cluster};
 use kafkarium_attached::{AttachedBackend, ClusterHealth};
 use kafkarium_command::parse_line;
@@ -205,7 +204,6 @@ fn an_attached_cluster_is_changed_only_with_operate() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start_live_cluster(folder.path(), ClusterOptions::default());
     execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
-    wait_for_topic(&cluster.bootstrap_servers(), "orders");
     let watched = attach(&cluster, false);
     let operated = attach(&cluster, true);
     let mut watched = AttachedBackend::new(&watched);

@@ -3,7 +3,6 @@
 
 use crate::support::child_process::OutputInTime;
 use crate::support::http::http_request;
-use crate::support::metadata::wait_for_topic;
 use crate::support::{TIMEOUT, isolated_command, kit_builder};
 use kafkarium::Cluster;
 use kafkarium::kit::{Error, Ledger, LostOffsetRange, NewRecord, RecordPosition};
@@ -252,8 +251,6 @@ fn lost_counts_the_records_of_other_programs_beside_a_load() -> Result<(), Error
     kafka.run("topic create invoices --assignment 1:2:3")?;
     kafka.topic("orders", 1)?;
     kafka.wait("isr invoices-0 = 1,2,3", TIMEOUT)?;
-    // After the cut, broker 1 could not learn that it leads the partition.
-    wait_for_topic(kafka.bootstrap(), "invoices");
     kafka.run("link cut 1 2,3")?;
     let leader = kafka.bootstrap().split(',').next().expect("a broker");
     let home = tempfile::tempdir().expect("a folder");

@@ -2,7 +2,6 @@
 
 use crate::support::attached::{attach_to, view_request};
 use crate::support::cli::run_with_stdin;
-use crate::support::metadata::wait_for_topic;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command, program_path};
 use kafkarium_attached::{AttachedBackend, AttachedCluster, ChangePermission};
@@ -190,7 +189,6 @@ fn no_command_and_no_lesson_changes_what_was_there_under_the_same_names() {
 fn a_script_is_refused_before_its_first_command_unless_it_may_operate() {
     let server = ServerProcess::start(&[]);
     server.ctl("topic create orders");
-    wait_for_topic(&server.bootstrap(), "orders");
     let script = "topic create mine\nproduce orders --value x";
 
     let (code, text) = play(&server, script, &[]);

@@ -4,7 +4,6 @@
 use crate::support::ServerProcess;
 use crate::support::child_process::run_with_input;
 use crate::support::cli::{home, kafkarium, run};
-use crate::support::metadata::wait_for_topic;
 use kafkarium::cli::exit::ExitStatus;
 use std::path::Path;
 use std::process::Output;
@@ -46,7 +45,6 @@ impl TopicFixture {
         let topic =
             TopicFixture { home: home(), server: ServerProcess::start(&["--durability=memory"]) };
         topic.server.ctl("topic create t --partitions 1 --config retention.ms=-1");
-        wait_for_topic(&topic.server.bootstrap(), "t");
         topic
     }
 

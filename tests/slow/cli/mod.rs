@@ -3,6 +3,7 @@
 mod completion;
 #[cfg(target_os = "linux")]
 mod export_line;
+mod failover;
 mod files;
 mod habits;
 mod live_lessons;

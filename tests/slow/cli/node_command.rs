@@ -1,7 +1,7 @@
 //! An attached cluster under faults: what `status` says, and the node command that injects them.
 
 use crate::support::cli::run_with_stdin;
-use crate::support::metadata::{wait_for_leaders, wait_for_topic};
+use crate::support::metadata::wait_for_leaders;
 use crate::support::{ServerProcess, assert_contains, eventually, program_path};
 use std::fs;
 
@@ -33,8 +33,6 @@ fn no_command_believes_a_zombie_whichever_broker_comes_first() {
     let server = ServerProcess::start(&["--dedicated-controllers", "1"]);
     server.ctl("topic create t --assignment 1:2:3");
     server.ctl("wait isr t-0 = 1,2,3 --within 60s");
-    // After the cut, broker 1 could not learn that it leads the partition.
-    wait_for_topic(&server.bootstrap(), "t");
     server.ctl("link cut 1 2,3,101");
     server.ctl("wait isr t-0 = 2,3 --within 60s");
     let others = [2, 3].map(|broker| format!("127.0.0.1:{}", server.port(broker))).join(",");

@@ -2,7 +2,6 @@
 //! codes promise.
 
 use crate::support::child_process::{ChildProcess, run_with_input};
-use crate::support::metadata::wait_for_topic;
 use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command};
 use rustix::process::Signal;
 use std::fs::File;
@@ -199,7 +198,6 @@ fn a_closed_output_hides_no_unfinished_work() {
     assert_eq!(shell.run("consume t --group unread -n 1", "").output, "0\n");
 
     shell.0.ctl("topic create again --partitions 1");
-    wait_for_topic(&shell.0.bootstrap(), "again");
     assert_eq!(shell.run_unread("resend t --to again -o json").code, Some(0));
     let sent = shell.run("consume t", "").output;
     // The coordinator writes the markers of the last transaction after its response.

@@ -211,17 +211,14 @@ fn commands_for_any_cluster_take_brokers_by_their_role() {
     let execute = |words: &[&str]| {
         run_with_stdin(server.folder(), &[words, &["-b", &server.bootstrap()]].concat(), "")
     };
-    let (code, text) = eventually("every broker knows the topic", || {
-        Some(execute(&[
-            "config",
-            "alter",
-            "broker",
-            "leader of t-0",
-            "--set",
-            "message.max.bytes=777777",
-        ]))
-        .filter(|(_, text)| !text.contains("no partition"))
-    });
+    let (code, text) = execute(&[
+        "config",
+        "alter",
+        "broker",
+        "leader of t-0",
+        "--set",
+        "message.max.bytes=777777",
+    ]);
     assert!(code == Some(0) && text.contains("broker 2: 1 setting changed"), "{text}");
     eventually("the setting", || {
         server.ctl("config describe broker rack b").contains("777777").then_some(())

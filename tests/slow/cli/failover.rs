@@ -1,0 +1,29 @@
+//! Admin commands over TCP while brokers fail or lag. The simulator has the whole table of faults.
+
+use crate::support::ServerProcess;
+use crate::support::cli::run_with_stdin;
+
+#[test]
+fn a_command_right_after_a_fault_waits_for_the_failover() {
+    for fault in ["kill", "suspend"] {
+        let server = ServerProcess::start(&["--dedicated-controllers", "1"]);
+        server.ctl("topic create orders --assignment 1:2:3");
+        server.ctl("group reset billing orders --to 0 --execute");
+        server.ctl(&format!("{fault} coordinator of billing"));
+
+        let words = ["group", "list", "--names", "-b", &server.bootstrap()];
+        let (code, text) = run_with_stdin(server.folder(), &words, "");
+        assert!(code == Some(0) && text.contains("billing"), "{fault}: {text}");
+    }
+}
+
+#[test]
+fn a_broker_behind_a_slow_link_knows_a_topic_once_it_is_created() {
+    let server = ServerProcess::start(&["--dedicated-controllers", "1"]);
+    server.ctl("link delay 101 3 200ms");
+    server.ctl("topic create orders --assignment 3:1");
+
+    let slow_broker = format!("127.0.0.1:{}", server.port(3));
+    let (_, text) = run_with_stdin(server.folder(), &["topics", "list", "-b", &slow_broker], "");
+    assert!(text.contains("orders"), "{text}");
+}
