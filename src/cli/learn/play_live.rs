@@ -25,14 +25,23 @@ const SIMULATED_ONLY: &[(&str, &str)] = &[
         "it compares exact rates and delays, which differ in every run in real time",
     ),
     ("one-to-four-consumers", EXACT_OFFSETS),
+    (
+        "open-transaction",
+        "it compares a producer id and a coordinator, which real brokers choose differently",
+    ),
     ("retention-overtakes", EXACT_OFFSETS),
     ("slow-not-dead", EXACT_OFFSETS),
     ("split-vote", "it sets the election timers of the voters, which only the simulator can do"),
+    (
+        "the-group-that-died",
+        "it needs two groups with the same coordinator, which real brokers choose at random",
+    ),
     ("ways-to-share", EXACT_OFFSETS),
 ];
 
 /// The built-in lessons that hold on real brokers only if no reader stops between their pages.
-const NEEDS_STOPPED_CLOCK: &[&str] = &["follow-one-record"];
+/// Meanwhile the followers would fetch the record, or the disks would sync it.
+const NEEDS_STOPPED_CLOCK: &[&str] = &["follow-one-record", "power-cut"];
 
 /// Checks a lesson's name or file as the command line has it. `has_reader`: the lesson waits for
 /// keys or answers.
