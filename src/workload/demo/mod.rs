@@ -2,7 +2,7 @@
 //! order per key has a meaning; and the members of the group that reads them.
 //!
 //! Invariants: record n is the same in every run. All records of a customer are in one partition of
-//! a topic. Topics keep at most 5 MB per partition, and in a simulated cluster only their last 90
+//! a topic. Topics keep at most 4 MB per partition, and in a simulated cluster only their last 90
 //! seconds.
 //!
 //! Not here: when records are written (`load`).
@@ -39,10 +39,10 @@ const CUSTOMERS: u64 = 240;
 const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
 const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout"];
 /// The settings of its topics on a live cluster. With 14 partitions and three replicas they keep at
-/// most 210 MB of records, which leaves room for the databases' overhead within 500 MB. The values
+/// most 168 MB of records, which leaves room for the databases' overhead within 500 MB. The values
 /// also identify the topics, so they are none that users commonly choose.
 const LIVE_TOPIC_CONFIGS: [(&str, u64); 2] =
-    [("retention.bytes", 3_600_000), ("segment.bytes", 1_400_000)];
+    [("retention.bytes", 2_900_000), ("segment.bytes", 1_100_000)];
 /// The same in a simulated cluster, and in the data folders of earlier versions.
 const LARGE_TOPIC_CONFIGS: [(&str, u64); 2] =
     [("retention.bytes", 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
@@ -90,6 +90,11 @@ pub fn is_own_topic(
     let count_matching = |configs: &[(&str, u64); 2]| {
         configs.iter().filter(|(name, value)| has_config(name, &value.to_string())).count()
     };
+    // With this short retention, the records of another producer soon replace the workload's.
+    if count_matching(&LIVE_TOPIC_CONFIGS) == LIVE_TOPIC_CONFIGS.len() {
+        return true;
+    }
+
     let matching = KNOWN_TOPIC_CONFIGS.iter().map(count_matching).max().unwrap_or(0);
     // Earlier versions also wrote into the topics of users, so records alone prove nothing.
     if matching == 0 {
@@ -105,7 +110,7 @@ pub fn is_own_topic(
 
     let records = read_records();
     if records.is_empty() {
-        matching == LIVE_TOPIC_CONFIGS.len()
+        matching == LARGE_TOPIC_CONFIGS.len()
     } else {
         records.iter().any(is_own_record)
     }

@@ -54,7 +54,15 @@ fn a_topic_of_an_earlier_demo_is_used_and_keeps_its_retention() {
     assert_contains(&server.ctl("demo"), "writes orders, payments and clicks");
     await_clicks(&server, 10);
     assert_contains(&server.ctl("topic describe clicks"), "50331648");
-    assert_contains(&server.ctl("topic describe orders"), "3600000");
+    assert_contains(&server.ctl("topic describe orders"), "2900000");
+}
+
+#[test]
+fn a_topic_of_the_demo_stays_its_own_when_only_other_records_are_left() {
+    let server = ServerProcess::start_on(1, &[], |_| ());
+    server.ctl("produce orders --value mine");
+    server.ctl("topic alter orders --set retention.bytes=2900000 --set segment.bytes=1100000");
+    assert_contains(&server.ctl("demo"), "writes orders, payments and clicks");
 }
 
 #[test]
