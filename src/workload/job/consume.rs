@@ -276,6 +276,8 @@ pub struct ConsumeJob<K> {
     leave_at: Option<Instant>,
     unseen_fields: UnseenFields,
     stall: StallTimer,
+    /// Whether it has ended because its leaders have returned nothing.
+    pub(super) has_stalled: bool,
     scanned: u64,
     selected: u64,
     /// The partitions that are not read to their ends, with their positions.
@@ -316,6 +318,7 @@ impl<K: RecordSink> ConsumeJob<K> {
             unseen_fields: options.filter.unseen_fields(),
             options,
             stall: StallTimer::default(),
+            has_stalled: false,
             scanned: 0,
             selected: 0,
             unfinished: Vec::new(),
@@ -843,12 +846,12 @@ impl<K: RecordSink> ConsumeJob<K> {
         if self.is_at_end() || self.consumer.has_empty_assignment() {
             return Break(JobOutcome::AtLimit);
         }
-        let cause = match of_group {
-            Some(cause) => cause,
-            None if self.options.is_simulated() => JobFailure::NoLeader,
-            None => self.stall.cause(),
-        };
-        Break(self.incomplete(cause))
+        if let Some(cause) = of_group {
+            return Break(self.incomplete(cause));
+        }
+
+        self.has_stalled = true;
+        Break(self.incomplete(self.stall.cause()))
     }
 
     /// Ends a job with [`ReadUntil::Count`].

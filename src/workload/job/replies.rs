@@ -176,6 +176,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         let cause = match failure {
             JobFailure::UnknownTopic => format!("there is no topic {topic}"),
             JobFailure::Gap(_) => text,
+            JobFailure::Consumer(_) if self.has_stalled => text,
             JobFailure::Consumer(error) if error.resource.as_deref() == Some(topic) => text,
             _ => format!("{topic}: {text}"),
         };
@@ -183,8 +184,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         let (has_progress, detail) = match failure {
             JobFailure::NoLeader => (true, last_error),
             JobFailure::Interrupted | JobFailure::TimedOut(_) | JobFailure::Gap(_) => (true, None),
-            // A new leader that does not know its end yet is as unavailable as a missing one.
-            _ if failure.code() == Some(ErrorCode::OffsetNotAvailable) => (true, None),
+            _ if self.has_stalled => (true, None),
             JobFailure::SinkFull => (false, None),
             _ => (self.selected_count() > 0, None),
         };
@@ -193,17 +193,18 @@ impl<K: RecordSink> ConsumeJob<K> {
         }
 
         let read = format_counted_noun(self.selected_count(), "record");
-        let (cause, reason) = if let JobFailure::Gap(_) = failure {
-            // Lessons compare the cause, and the offsets of a gap differ between runs.
-            (
-                format!("{topic}: records were deleted during the read"),
-                format!("{cause}; read {read}"),
-            )
-        } else {
-            let unfinished = format_unfinished(topic, partitions);
-            let detail = detail.map(|error| format!(". Last error: {error}")).unwrap_or_default();
-            let reason = format!("{cause}; read {read}{unfinished}{detail}");
-            (cause, reason)
+        let unfinished = match failure {
+            JobFailure::Gap(_) => String::new(),
+            _ => format_unfinished(topic, partitions),
+        };
+        let detail = detail.map(|error| format!(". Last error: {error}")).unwrap_or_default();
+        let reason = format!("{cause}; read {read}{unfinished}{detail}");
+
+        // Lessons compare the cause, so it leaves out what differs between runs.
+        let cause = match failure {
+            JobFailure::Gap(_) => format!("{topic}: records were deleted during the read"),
+            _ if self.has_stalled => format!("{topic}: {}", JobFailure::NoLeader.to_text()),
+            _ => cause,
         };
         let partial = PartialResult {
             text: format_records(topic, records),

@@ -293,3 +293,16 @@ fn xray_and_the_counters_show_an_unclean_election() {
     );
     run_script_in(&mut timeline, "wipe 2\nxray t-0 => broker 2 · down · it has no log");
 }
+
+#[test]
+fn a_read_does_not_end_at_the_high_watermark_of_a_new_leader_that_is_behind() {
+    let script = "topic create t --assignment 1:2:3
+        pass 1s
+        produce t --value committed
+        link cut 2 3
+        stop 1
+        ! consume t => t-0: OFFSET_NOT_AVAILABLE
+        link heal 2 3
+        consume t => t-0@0 committed";
+    run_script(COMBINED, Timing::Lab, script);
+}
