@@ -1,4 +1,4 @@
-//! Measures how long a read has made no progress. `consume`, `sql`, `copy`, `resend` and saving
+//! Measures how long a read has made no progress. `consume`, `sql`, `resend` and saving
 //! records all give up by this rule.
 //!
 //! Invariant: only the time in which the job waits for a cluster that sends nothing counts. A

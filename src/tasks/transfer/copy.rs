@@ -180,7 +180,8 @@ fn describe_oversized_batch(
     })
 }
 
-/// A reader of everything that is not done yet.
+/// A reader of everything that is not done yet. A copy may run unattended for hours, so it waits
+/// for a missing leader.
 fn open_source(copier: &TopicCopier, config: ConnectionConfig) -> PartitionReader {
     let reset = OffsetResetStrategy::Fail;
     let consumer_options = ConsumerOptions {
@@ -190,7 +191,7 @@ fn open_source(copier: &TopicCopier, config: ConnectionConfig) -> PartitionReade
         reset,
         ..ConsumerOptions::default()
     };
-    let mut reader = PartitionReader::new(consumer_options, config);
+    let mut reader = PartitionReader::new(consumer_options, config).without_time_limit();
     let consumer = reader.consumer();
     for (from, partition) in copier.partition_copies().filter(|(_, partition)| !partition.is_done())
     {

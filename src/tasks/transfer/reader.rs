@@ -14,7 +14,7 @@ use kafkarium_workload::stall::StallTimedReader;
 /// A consumer with its connections. It fails if it stalls, unless it follows its topics.
 pub struct PartitionReader {
     driver: TcpClientDriver<StallTimedReader<Consumer>>,
-    follows: bool,
+    waits_without_limit: bool,
     /// The next offset of each partition at the last check.
     positions: Vec<Option<i64>>,
 }
@@ -22,10 +22,15 @@ pub struct PartitionReader {
 impl PartitionReader {
     /// A reader without partitions.
     pub fn new(options: ConsumerOptions, config: ConnectionConfig) -> PartitionReader {
-        let follows = options.follows;
+        let waits_without_limit = options.follows;
         let consumer = StallTimedReader::new(Consumer::new_unassigned(options));
         let driver = TcpClientDriver::from_config(consumer, config);
-        PartitionReader { driver, follows, positions: Vec::new() }
+        PartitionReader { driver, waits_without_limit, positions: Vec::new() }
+    }
+
+    /// The same reader, which outlasts any outage, as one that follows does.
+    pub(super) fn without_time_limit(self) -> PartitionReader {
+        PartitionReader { waits_without_limit: true, ..self }
     }
 
     pub fn consumer(&mut self) -> &mut Consumer {
@@ -46,7 +51,7 @@ impl PartitionReader {
         }
 
         let gaps = self.consumer().take_gaps();
-        if !self.follows {
+        if !self.waits_without_limit {
             if let Some(gap) = gaps.iter().find(|gap| matches!(gap, ReadGap::TopicRecreated(_))) {
                 return Err(JobFailure::Gap(gap.to_string()));
             }
