@@ -207,11 +207,9 @@ impl RecordDeletion<'_> {
 
         while let Some(&number) = self.unconfirmed.first() {
             let name = self.name_of(number);
-            let (Some(&start), Some(&end)) = (starts.get(&number), ends.get(&number)) else {
-                return Err(AdminError::new_retriable(format!(
-                    "{name} has no leader that answers"
-                )));
-            };
+            let no_leader = format!("{name} has no leader that answers");
+            let start = starts.require(number, &no_leader)?;
+            let end = ends.require(number, &no_leader)?;
             if start < end {
                 return Err(AdminError::new(format!(
                     "the deletion in {name} is not confirmed, and its offsets are {start} to {end}"

@@ -21,9 +21,9 @@ use kafka_protocol::messages::{
     CreateTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest, InitProducerIdRequest,
     ListOffsetsRequest, ProducerId, TransactionalId,
 };
-use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
+use kafkarium_client::{ClientEnvironment, DestinationBroker};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
@@ -372,8 +372,10 @@ fn try_list_offsets(
         for topic in response.topics {
             for part in topic.partitions {
                 let at = TopicPartition::new(&topic.name.0, part.partition_index);
+                let is_retriable = ClientEnvironment::Tcp
+                    .retries_list_offsets(ErrorCode::from_code(part.error_code));
                 check_error(&at.to_string(), part.error_code, None)
-                    .map_err(AdminError::of_leader)?;
+                    .map_err(|error| AdminError { is_retriable, ..error })?;
                 found.insert(at, part.offset);
             }
         }

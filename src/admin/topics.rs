@@ -168,8 +168,8 @@ pub(super) fn describe(
             eligible_leaders: eligible.get(&number).map(|ids| from_wire_broker_ids(ids)),
             replicas: from_wire_broker_ids(&partition.replica_nodes),
             offline_replicas: from_wire_broker_ids(&partition.offline_replicas),
-            log_start_offset: starts.get(&number).copied(),
-            high_watermark: ends.get(&number).copied(),
+            log_start_offset: starts.offsets.get(&number).copied(),
+            high_watermark: ends.offsets.get(&number).copied(),
         });
     }
     Ok(TopicDescription {
@@ -222,15 +222,40 @@ fn leader_of(partition: &MetadataResponsePartition) -> Option<BrokerId> {
     (partition.leader_id.0 >= 0).then_some(BrokerId(partition.leader_id.0))
 }
 
+/// What the leaders of a topic have answered to ListOffsets, by partition.
+#[derive(Debug, Default)]
+pub(super) struct ListedOffsets {
+    pub(super) offsets: BTreeMap<i32, i64>,
+    errors: BTreeMap<i32, ErrorCode>,
+    topic: String,
+}
+
+impl ListedOffsets {
+    /// The offset of a partition.
+    ///
+    /// # Errors
+    /// The error of its leader, or `no_leader` if none has answered. Lessons compare the latter.
+    pub(super) fn require(&self, partition: i32, no_leader: &str) -> Result<i64, AdminError> {
+        if let Some(error) = self.errors.get(&partition) {
+            let reason = format!("{}-{partition}: {error}", self.topic);
+            let first_failure = Some(no_leader.to_owned());
+            return Err(AdminError { first_failure, ..AdminError::new_retriable(reason) });
+        }
+        self.offsets.get(&partition).copied().ok_or_else(|| AdminError::new_retriable(no_leader))
+    }
+}
+
 /// The first and the next offset of every partition whose leader answers.
 pub(super) fn fetch_offset_ranges(
     topic: &MetadataResponseTopic,
     transport: &mut dyn Transport,
-) -> (BTreeMap<i32, i64>, BTreeMap<i32, i64>) {
+) -> (ListedOffsets, ListedOffsets) {
     let starts = list_offsets(topic, EARLIEST, transport);
     // A leader that did not report the first offset is not asked again.
     let mut reachable = topic.clone();
-    reachable.partitions.retain(|partition| starts.contains_key(&partition.partition_index));
+    reachable
+        .partitions
+        .retain(|partition| starts.offsets.contains_key(&partition.partition_index));
     let ends = list_offsets(&reachable, LATEST, transport);
     (starts, ends)
 }
@@ -241,7 +266,7 @@ pub(super) fn list_offsets(
     topic: &MetadataResponseTopic,
     timestamp: i64,
     transport: &mut dyn Transport,
-) -> BTreeMap<i32, i64> {
+) -> ListedOffsets {
     let mut by_leader: BTreeMap<i32, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
         let wanted = ListOffsetsPartition::default()
@@ -261,16 +286,18 @@ pub(super) fn list_offsets(
         requests.push((BrokerId(leader), Request::ListOffsets(request)));
     }
 
-    let mut found = BTreeMap::new();
+    let mut found = ListedOffsets { topic: topic_name_of(topic), ..ListedOffsets::default() };
     for (_, result) in transport.send_all_best_effort(requests) {
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
         let Ok(Response::ListOffsets(response)) = result else { continue };
-        let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
-        found.extend(
-            partitions
-                .filter(|part| part.error_code == 0)
-                .map(|part| (part.partition_index, part.offset)),
-        );
+        for part in response.topics.into_iter().flat_map(|topic| topic.partitions) {
+            let error = ErrorCode::from_code(part.error_code);
+            if error.is_none() {
+                found.offsets.insert(part.partition_index, part.offset);
+            } else {
+                found.errors.insert(part.partition_index, error);
+            }
+        }
     }
     found
 }

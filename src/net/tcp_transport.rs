@@ -161,6 +161,11 @@ impl TcpTransport {
         self
     }
 
+    /// Lets the following requests be repeated for this long from now on.
+    pub fn restart_timeout(&mut self, timeout: Duration) {
+        self.timeout = self.started_at.elapsed() + timeout;
+    }
+
     fn from_driver(driver: TcpClientDriver<RequestBatch>) -> io::Result<TcpTransport> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let started_at = Instant::now();

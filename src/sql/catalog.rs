@@ -10,6 +10,7 @@ use super::{QueryError, csv_table, hints, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use kafkarium_base::spelling::most_similar_name;
 use kafkarium_net::tcp_transport::TcpTransport;
+use kafkarium_workload::COMMAND_TIMEOUT;
 use rusqlite::{Connection, Error};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -149,6 +150,8 @@ impl TableCatalog {
     }
 
     fn fetch_offsets(&mut self, names: &[String]) -> Result<(), String> {
+        // A query waits for a leader as long as every other read.
+        self.transport.restart_timeout(COMMAND_TIMEOUT);
         let first = topic_copy::list_offsets(names, OffsetSpec::Earliest, &mut self.transport)?;
         let ends = topic_copy::list_offsets(names, OffsetSpec::LastStable, &mut self.transport)?;
         self.shared.set_offset_bounds(ends.into_iter().map(|(at, end)| {

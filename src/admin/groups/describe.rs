@@ -317,7 +317,7 @@ fn fetch_progress(
     for &topic in subscribed.union(&committed) {
         // The end of a deleted topic is unknown: the rest is still useful.
         let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
-        let latest = topics::list_offsets(&found, topics::LATEST, transport);
+        let latest = topics::list_offsets(&found, topics::LATEST, transport).offsets;
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
         if !subscribed.contains(topic) || group.protocol_type == SHARE_GROUP_TYPE {
             continue;
@@ -330,7 +330,7 @@ fn fetch_progress(
             continue;
         }
 
-        let starts = topics::list_offsets(&found, topics::EARLIEST, transport);
+        let starts = topics::list_offsets(&found, topics::EARLIEST, transport).offsets;
         for at in unassigned {
             let records = starts.get(&at.1).zip(ends.get(&at)).map(|(start, end)| *start..*end);
             if LagWithoutCommit::of(records, || None) == LagWithoutCommit::Unknown {

@@ -206,11 +206,11 @@ fn clamp_to_logs(
                     at.partition
                 )));
             }
-            let (Some(start), Some(end)) = (starts.get(&at.partition), ends.get(&at.partition))
-            else {
-                return Err(AdminError::new_retriable(format!("{at} has no leader that answers")));
-            };
-            let offset = after.clamped.clamp(at, *offset, *start..*end);
+
+            let no_leader = format!("{at} has no leader that answers");
+            let start = starts.require(at.partition, &no_leader)?;
+            let end = ends.require(at.partition, &no_leader)?;
+            let offset = after.clamped.clamp(at, *offset, start..end);
             after.offsets.insert((name.to_owned(), at.partition), offset);
         }
     }
@@ -278,7 +278,7 @@ fn resolve_log_position(
     let name = topics::topic_name_of(topic);
     let (starts, ends) = topics::fetch_offset_ranges(topic, transport);
     if let ConsumeStartPosition::Offset(number) = to
-        && let Some(time) = NumericTime::beyond(number, ends.values().copied())
+        && let Some(time) = NumericTime::beyond(number, ends.offsets.values().copied())
     {
         to = time.position();
         after.read_as_time = Some(time);
@@ -288,7 +288,7 @@ fn resolve_log_position(
     for part in &topic.partitions {
         let number = part.partition_index;
         if let (ConsumeStartPosition::Last(count), Some(start), Some(end)) =
-            (to, starts.get(&number), ends.get(&number))
+            (to, starts.offsets.get(&number), ends.offsets.get(&number))
         {
             let source = (&TopicPartition::new(&name, number), BrokerId(part.leader_id.0));
             last_starts.insert(
@@ -305,10 +305,9 @@ fn resolve_log_position(
     let at_timestamp =
         timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();
 
-    let no_leader =
-        || AdminError::new_retriable(format!("not every partition of {name} has a leader"));
+    let no_leader = format!("not every partition of {name} has a leader");
     for part in BTreeSet::from_iter(topic.partitions.iter().map(|part| part.partition_index)) {
-        let of = |offsets: &BTreeMap<i32, i64>| offsets.get(&part).copied().ok_or_else(no_leader);
+        let of = |listed: &topics::ListedOffsets| listed.require(part, &no_leader);
         let start = of(&starts)?;
         let end = of(&ends)?;
         let offset = match to {
@@ -317,7 +316,7 @@ fn resolve_log_position(
             ConsumeStartPosition::Offset(offset) => {
                 after.clamped.clamp(TopicPartition::new(&name, part), offset, start..end)
             }
-            ConsumeStartPosition::Last(_) => of(&last_starts)?,
+            ConsumeStartPosition::Last(_) => last_starts[&part],
             ConsumeStartPosition::Time(_) => match of(&at_timestamp)? {
                 // No record is that late.
                 ..0 => end,

@@ -19,6 +19,7 @@ use kafkarium_client::dead_letter::ResentDeadLetterOffsets;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
 use kafkarium_command::time::LocalTimeZone;
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
 use kafkarium_net::wall_ms;
 use kafkarium_tasks::transfer::resend::{
@@ -26,6 +27,7 @@ use kafkarium_tasks::transfer::resend::{
     ResentDeadLetter,
 };
 use kafkarium_tasks::transfer::{CopyOrResendOutcome, TRANSACTION_TIMEOUT_MS};
+use kafkarium_workload::COMMAND_TIMEOUT;
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -133,13 +135,20 @@ impl DeadLetterResendArgs {
         self.print_summary(&stats, &by_topic)
     }
 
+    /// A transport that waits for a leader as long as every other read.
+    fn open_read_transport(&self) -> Result<TcpTransport, CliError> {
+        let mut transport = self.cluster.open_transport()?;
+        transport.restart_timeout(COMMAND_TIMEOUT);
+        Ok(transport)
+    }
+
     /// The records already resent from each partition, and its current end offset.
     fn fetch_partition_states(
         &self,
     ) -> Result<BTreeMap<TopicPartition, DeadLetterResendProgress>, CliError> {
         let names = [self.topic.clone()];
         let list_offsets = |which| {
-            topic_copy::list_offsets(&names, which, &mut self.cluster.open_transport()?)
+            topic_copy::list_offsets(&names, which, &mut self.open_read_transport()?)
                 .map_err(CliError::failed)
         };
         let starts = list_offsets(OffsetSpec::Earliest)?;
@@ -183,7 +192,7 @@ impl DeadLetterResendArgs {
         let starts = topic_copy::list_offsets(
             std::slice::from_ref(&self.topic),
             OffsetSpec::Earliest,
-            &mut self.cluster.open_transport()?,
+            &mut self.open_read_transport()?,
         );
         let partitions: Vec<TopicPartition> =
             starts.map_err(CliError::failed)?.into_keys().collect();

@@ -306,3 +306,11 @@ fn a_read_does_not_end_at_the_high_watermark_of_a_new_leader_that_is_behind() {
         consume t => t-0@0 committed";
     run_script(COMBINED, Timing::Lab, script);
 }
+
+#[test]
+fn a_reset_names_the_error_of_list_offsets() {
+    let script = "topic create t --partitions 1
+        fail ListOffsets KAFKA_STORAGE_ERROR --count 10000
+        ! group reset g t --to latest => t-0: KAFKA_STORAGE_ERROR";
+    run_script(COMBINED, Timing::Lab, script);
+}
