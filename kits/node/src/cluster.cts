@@ -77,11 +77,21 @@ export interface Settings {
   /** For KafkaJS: `new Kafka(settings.kafkajs)`. */
   kafkajs: {
     brokers: string[];
-    ssl: { ca: string[] };
+    /** On a cluster without logins, it has the user's certificate and key. */
+    ssl: { ca: string[]; cert?: string; key?: string };
+    /** It is missing on a cluster without logins. */
     sasl: { mechanism: "scram-sha-512"; username: string; password: string };
   };
   /** For clients based on librdkafka. */
   librdkafka: Record<string, string>;
+}
+
+/** The content of a user's `settings.json`. */
+interface SettingsFile extends Omit<Settings, "kafkajs"> {
+  sasl_mechanism: string | null;
+  /** The files with the user's certificate and its key. */
+  certificate: string;
+  key: string;
 }
 
 /** What is needed to report a test that has failed; the context that `node:test` gives to hooks has it. */
@@ -143,10 +153,19 @@ export class Cluster {
     const text = await readFile(join(this.#settings, user, "settings.json"), "utf8").catch(() => {
       throw new KafkariumError(`there is no user ${user}`);
     });
-    const told = JSON.parse(text) as Omit<Settings, "kafkajs">;
+    const told = JSON.parse(text) as SettingsFile;
     const { password, ca_pem: ca } = told;
+    const brokers = told.bootstrap_servers.split(",");
+
+    if (told.sasl_mechanism === null) {
+      const cert = await readFile(told.certificate, "utf8");
+      const key = await readFile(told.key, "utf8");
+      // The type keeps `sasl`, so that programs that read it on a cluster with logins still compile.
+      const kafkajs = { brokers, ssl: { ca: [ca], cert, key } } as Settings["kafkajs"];
+      return { ...told, kafkajs };
+    }
     const sasl = { mechanism: "scram-sha-512" as const, username: user, password };
-    return { ...told, kafkajs: { brokers: told.bootstrap_servers.split(","), ssl: { ca: [ca] }, sasl } };
+    return { ...told, kafkajs: { brokers, ssl: { ca: [ca] }, sasl } };
   }
 
   /** Creates a topic. */

@@ -197,6 +197,19 @@ test("a failed test tells what the cluster saw", () => {
   assert.match(told, /What the cluster saw:\n# .* broker_ended {2}how=killed subject=2\n/);
 });
 
+test("a cluster without logins accepts a user's certificate", async (t) => {
+  const kafka = await start(t, "--set=listeners=SSL://:0", "--set=ssl.client.auth=required");
+  await kafka.topic("orders");
+  const { kafkajs } = await kafka.settings("app");
+  assert.equal(kafkajs.sasl, undefined);
+
+  const producer = new Kafka({ ...kafkajs, logLevel: logLevel.NOTHING }).producer();
+  await producer.connect();
+  await producer.send({ topic: "orders", messages: [{ value: "two coffees" }] });
+  await producer.disconnect();
+  assert.equal((await kafka.consume("orders")).length, 1);
+});
+
 test("a secured cluster lets its users in", async (t) => {
   const kafka = await start(t, "--secure");
   await kafka.topic("orders");
