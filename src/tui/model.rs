@@ -1,7 +1,8 @@
 //! The console's state: everything that [`super::draw`] needs besides the view of the cluster.
 //!
-//! Invariants: only [`super::update`] changes it. It stores the names of selected items, never
-//! their positions.
+//! Invariants: drawing never changes it. Messages change it through [`super::update`], and the code
+//! that opens a console sets its options, its first view and the terminal's colours directly. It
+//! stores the names of selected items, never their positions.
 
 use super::headline;
 use super::headline::sentence::HeadlineSeverity;

@@ -1,8 +1,10 @@
 //! The screens, a folder for each: state, keys, effects of keys (`update`), drawing (`view`), help
 //! (`help`), and in some a headline.
 //!
-//! The rest of the console uses only the [`ScreenSpec`] of a screen. To add one, write its folder
-//! and add it to [`Screen`]; `DEFAULTS` has the parts that it leaves out.
+//! Keys, clicks and drawing reach the open screen through its [`ScreenSpec`]. Code that concerns a
+//! particular screen, such as a key that opens a topic, uses its state and functions directly. To
+//! add a screen, write its folder and add it to [`Screen`]; `DEFAULTS` has the parts that it leaves
+//! out.
 //!
 //! Invariant: all files of a screen are in its folder.
 //!
