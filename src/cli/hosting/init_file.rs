@@ -182,6 +182,12 @@ impl InitFile {
                 "kafkarium: {location}: {}",
                 printed.lines().next().unwrap_or("done")
             ));
+            let warnings = printed
+                .lines()
+                .skip(1)
+                .filter_map(|line| line.strip_prefix("kafkarium: warning: "));
+            output::print_warnings(warnings.map(|warning| format!("{location}: {warning}")));
+
             done.push(command.checksums());
             save(&done)?;
         }
