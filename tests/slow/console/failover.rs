@@ -153,6 +153,9 @@ fn a_reply_that_the_row_of_the_failover_repeats_leaves_room_for_the_timeline() {
     for verb in ["kill", "start", "suspend", "resume", "powerloss", "start", "stop"] {
         console.keys(":");
         console.type_line(&format!("{verb} 2"));
+        if verb == "powerloss" {
+            console.keys("D");
+        }
         console.advance(2_000);
         assert_eq!(console.model.toasts, [], "{verb}");
         assert_shows(&console.text(), &["Broker 2:  ✓", "−60 s"]);
@@ -171,4 +174,21 @@ fn the_speed_keys_continue_from_the_speed_before_a_pause() {
     assert_shows(&console.text(), &["PAUSED ×0.05"]);
     console.keys("[== ");
     assert_shows(&console.text(), &["LIVE ×0.2"]);
+}
+
+#[test]
+fn keys_for_time_that_are_typed_ahead_continue_from_each_other() {
+    let mut running = console_with_load("2:1:3");
+    running.execute("kill 2");
+    running.advance(1_500);
+
+    let mut console = DrivenConsole::new(running.stage);
+    console.keys("--[[}");
+    console.driver.refresh_view(&mut console.backend);
+
+    let view = &console.driver.model.view;
+    let kill =
+        view.timeline.events.iter().find(|event| event.kind == TimelineEventKind::BrokerDied);
+    assert_eq!(kill.map(|event| event.at_ms + 1), Some(view.at_ms));
+    assert_eq!(view.host.speed_permille, Some(200));
 }
