@@ -83,7 +83,8 @@ impl TopicLookup {
 
 /// Sends requests to a cluster and returns the responses.
 pub trait Transport {
-    /// Sends a request once, and waits for the response. An error describes the connection.
+    /// Sends a request and waits for the response. A change is sent at most once. An error
+    /// describes the connection.
     fn send(
         &mut self,
         to: DestinationBroker,

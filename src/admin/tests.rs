@@ -349,18 +349,34 @@ fn a_topic_that_is_partly_emptied_names_the_emptied_partitions() {
     let first = delete_records_response(&[(0, ErrorCode::None)]);
     let after_first = "the deletion has stopped after emptying orders-0: nobody answers";
 
-    assert_eq!(failure(vec![orders_metadata(2)]), "nobody answers");
-    assert_eq!(failure(vec![orders_metadata(2), first.clone()]), after_first);
+    assert_eq!(failure(vec![orders_metadata(2)]), format!("nobody answers; {UNKNOWN_OUTCOME}"));
+    assert_eq!(
+        failure(vec![orders_metadata(2), first.clone()]),
+        format!("{after_first}; {UNKNOWN_OUTCOME}")
+    );
 
     // The second attempt fails at its first request.
     let moved = delete_records_response(&[(1, ErrorCode::NotLeaderOrFollower)]);
     assert_eq!(failure(vec![orders_metadata(2), first, moved]), after_first);
 
-    let mixed = delete_records_response(&[(0, ErrorCode::RequestTimedOut), (1, ErrorCode::None)]);
+    let mixed = delete_records_response(&[(0, ErrorCode::KafkaStorageError), (1, ErrorCode::None)]);
     assert_eq!(
         failure(vec![orders_metadata(1), mixed]),
-        "the deletion has stopped after emptying orders-1: orders-0: REQUEST_TIMED_OUT"
+        "the deletion has stopped after emptying orders-1: orders-0: KAFKA_STORAGE_ERROR"
     );
+
+    // The leader has deleted the records, and has waited in vain for a follower.
+    let timed_out =
+        delete_records_response(&[(0, ErrorCode::RequestTimedOut), (1, ErrorCode::None)]);
+    let responses = vec![
+        orders_metadata(1),
+        timed_out,
+        orders_metadata(1),
+        offsets(&[(0, 7)]),
+        offsets(&[(0, 7)]),
+    ];
+    let (_, data) = expect_done(run_script("topic empty orders", responses).0);
+    assert_eq!(data["partitions"][0]["log_start_offset"], 7);
 }
 
 #[test]

@@ -380,7 +380,8 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "topic create",
-        "The command returns when every broker with a replica knows the topic.",
+        "The command waits up to 2 s until every broker with a replica knows the topic. \
+         In the simulator it asks one broker.",
         &[
             "topic create orders --partitions 6 --replicas 3",
             "topic create orders --assignment 1:2:3,2:3:1",

@@ -341,9 +341,32 @@ impl TcpTransport {
         self.exchange(requests, BEST_EFFORT_TIMEOUT)
     }
 
-    /// Sends requests at the same time, and waits for their results. A suspended broker closes no
-    /// connection, so the wait for a broker also ends when the cluster has fenced it.
+    /// Sends requests at the same time, and waits for their results. If an open connection turns
+    /// out to be broken, a read gets a new one, because commands do not retry their optional parts.
     fn exchange(
+        &mut self,
+        requests: Vec<(DestinationBroker, Request)>,
+        timeout: Duration,
+    ) -> Vec<RequestResult> {
+        let sent_at = Instant::now();
+        let mut results = self.exchange_once(requests.clone(), timeout);
+        if sent_at.elapsed() >= FENCING_CHECK_DELAY {
+            return results;
+        }
+
+        for ((to, request), result) in requests.into_iter().zip(&mut results) {
+            let is_broken =
+                matches!(result, Err(error) if error.may_have_arrived && error.is_retriable);
+            if is_broken && !is_change(&request) && !needs_zookeeper(&request) {
+                *result = self.exchange_once(vec![(to, request)], timeout).remove(0);
+            }
+        }
+        results
+    }
+
+    /// A suspended broker closes no connection, so the wait for a broker also ends when the cluster
+    /// has fenced it.
+    fn exchange_once(
         &mut self,
         requests: Vec<(DestinationBroker, Request)>,
         timeout: Duration,
@@ -563,4 +586,3 @@ impl Transport for TcpTransport {
         time_left
     }
 }
-

@@ -27,3 +27,18 @@ fn a_broker_behind_a_slow_link_knows_a_topic_once_it_is_created() {
     let (_, text) = run_with_stdin(server.folder(), &["topics", "list", "-b", &slow_broker], "");
     assert!(text.contains("orders"), "{text}");
 }
+
+#[test]
+fn a_lost_response_hides_no_offsets_and_moves_a_group_once() {
+    let server = ServerProcess::start(&["--brokers", "1"]);
+    server.ctl("topic create orders --partitions 1");
+    server.ctl("produce orders --count 50");
+    server.ctl("group reset billing orders --to 7 --execute");
+
+    server.ctl("drop next response of ListOffsets");
+    assert!(server.ctl("topic describe orders").contains("offsets 0 to 50"));
+
+    server.ctl("drop next response of OffsetCommit");
+    server.ctl("group reset billing orders --to +10 --execute");
+    server.ctl("wait lag billing = 33 --within 60s");
+}

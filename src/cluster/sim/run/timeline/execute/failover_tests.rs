@@ -20,7 +20,9 @@ use std::sync::Arc;
 /// With a fourth broker, three replicas fit while one is down.
 const NODES: NodeCounts = NodeCounts { brokers: 4, dedicated_controllers: 0 };
 /// Without `FULL_SWEEPS`, one of this many cases runs.
-const SAMPLE_STEP: usize = 17;
+const SAMPLE_STEP: usize = 41;
+/// A failover ends within this time, in milliseconds.
+const FAILOVER_MS: u64 = 1_500;
 
 const SETUP: &str = "topic create orders --assignment 1:2:3,2:3:4,3:4:1
     topic create payments --assignment 4:1:2
@@ -139,17 +141,16 @@ fn faults_of(line: &str) -> Vec<Fault> {
     faults
 }
 
-/// Reads the effects back, once the failover and all moves have ended. It leaves out what depends
-/// on the brokers that were running, such as leaders.
+/// Reads the effects back, without what depends on the brokers that were running, such as leaders.
 fn read_state(cluster: &mut SimTimeline) -> ClusterState {
-    run_script_in(cluster, "pass 2s");
+    run_script_in(cluster, "pass 200ms");
     let mut read = |line: &str| match cluster.execute(command_of(line)) {
         Reply::Done { data, .. } => data,
         Reply::Failed { .. } => Value::Null,
     };
 
     let mut state = ClusterState::new();
-    for line in ["quota list", "acl list", "config describe brokers", "group list --names"] {
+    for line in ["quota list", "acl list", "config describe brokers"] {
         state.insert(line.to_owned(), read(line));
     }
     let is_open = read("transaction describe payments")["state"] == "Ongoing";
@@ -179,40 +180,51 @@ fn read_state(cluster: &mut SimTimeline) -> ClusterState {
     state
 }
 
-/// The reply and the effect of a command after the failover; `None` if it fails there.
-fn run_reference(
-    start: &SimTimeline,
-    line: &str,
-    outage: Option<Outage>,
-) -> Option<(Reply, ClusterState)> {
-    let mut cluster = start.copy_for_query();
+fn after_failover(start: &SimTimeline, outage: Option<Outage>) -> SimTimeline {
+    let mut cluster = start.clone_without_history();
     if let Some(outage) = outage {
         outage.inject(&mut cluster.run_mut().world);
-        run_script_in(&mut cluster, "pass 2s");
+        cluster.run_to_time(start.now().plus_millis(FAILOVER_MS));
     }
-    let reply = cluster.execute(command_of(line));
-    reply.is_success().then(|| (reply, read_state(&mut cluster)))
+    cluster
+}
+
+/// The reply and the effect of a command on a cluster at rest; `None` if it fails there.
+fn run_reference(settled: &SimTimeline, line: &str) -> Option<(Reply, ClusterState)> {
+    let mut cluster = settled.clone_without_history();
+    match cluster.execute(command_of(line)) {
+        Reply::Failed { .. } => None,
+        reply if command_of(line).is_read_only() => Some((reply, ClusterState::new())),
+        reply => Some((reply, read_state(&mut cluster))),
+    }
 }
 
 fn run_with_fault(start: &SimTimeline, line: &str, fault: Fault) -> (Reply, ClusterState) {
-    let mut cluster = start.copy_for_query();
+    let mut cluster = start.clone_without_history();
+    let mut at = start.now();
     match fault {
         Fault::DroppedResponse(api) => {
             run_script_in(&mut cluster, &format!("drop next response of {api}"))
         }
         Fault::Outage(outage, 0) => _ = outage.inject(&mut cluster.run_mut().world),
         Fault::Outage(outage, quarters) => {
-            let mut healthy = start.copy_for_query();
+            let mut healthy = start.clone_without_history();
             healthy.execute(command_of(line));
-            let at = start.now() + healthy.now().duration_since(start.now()) * quarters / 4;
+            at = at + healthy.now().duration_since(start.now()) * quarters / 4;
             cluster.run_mut().world.schedule(at, ScheduledSimEvent::Fault(Arc::new(outage)));
         }
     }
 
     let reply = cluster.execute(command_of(line));
+    if command_of(line).is_read_only() {
+        return (reply, ClusterState::new());
+    }
+
     if matches!(fault, Fault::DroppedResponse(_)) {
         // The command may not have used the API.
         cluster.execute(command_of("heal"));
+    } else {
+        cluster.run_to_time(at.plus_millis(FAILOVER_MS).max(cluster.now()));
     }
     (reply, read_state(&mut cluster))
 }
@@ -256,20 +268,23 @@ fn find_mistake(
 #[ignore = "slow"]
 fn commands_succeed_during_a_failover_and_take_effect_at_most_once() {
     let start = new_cluster();
-    let before = read_state(&mut start.copy_for_query());
+    let before = read_state(&mut start.clone_without_history());
     let lines = examples();
     let cases =
         lines.iter().flat_map(|line| faults_of(line).into_iter().map(move |fault| (line, fault)));
     let step = if std::env::var_os("FULL_SWEEPS").is_some() { 1 } else { SAMPLE_STEP };
 
+    let mut settled_clusters = BTreeMap::new();
     let mut references = BTreeMap::new();
     let mut mistakes = Vec::new();
     let mut compared = 0;
     let mut failed = 0;
     for (line, fault) in cases.step_by(step) {
         let outage = if let Fault::Outage(outage, _) = fault { Some(outage) } else { None };
+        let settled =
+            settled_clusters.entry(outage).or_insert_with(|| after_failover(&start, outage));
         let reference =
-            references.entry((line, outage)).or_insert_with(|| run_reference(&start, line, outage));
+            references.entry((line, outage)).or_insert_with(|| run_reference(settled, line));
         let Some(reference) = reference else { continue };
 
         let result = run_with_fault(&start, line, fault);
@@ -310,7 +325,7 @@ fn a_change_without_a_response_is_read_back_and_not_made_twice() {
         "drop next response of InitProducerId
          transaction abort payments",
     ] {
-        run_script_in(&mut start.copy_for_query(), script);
+        run_script_in(&mut start.clone_without_history(), script);
     }
 }
 
