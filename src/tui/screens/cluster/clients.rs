@@ -208,7 +208,7 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
 /// `orders, clicks`, or `orders +7`
 fn format_topics(group: &GroupSummary) -> String {
     match &group.topics[..] {
-        [first, others @ ..] if others.len() > 1 => format!("{first} +{}", others.len()),
+        [first, others @ ..] if others.len() > 1 => format!("{first} and {} more", others.len()),
         topics => topics.join(", "),
     }
 }
