@@ -389,8 +389,12 @@ fn a_dead_broker_is_reported_with_its_consequences() {
         view.brokers[1].state,
         BrokerState::Silent { reason: "connection refused".to_owned() }
     );
-    assert!(view.health.is_only_silent(BrokerId(2)));
-    assert_eq!(view.rows.rows[0].severity, PartitionSeverity::Healthy, "it is not fenced yet");
+    assert!(view.health.no_controller_since_ms.is_some(), "this cluster names no controller");
+    assert_eq!(
+        view.rows.rows[0].severity,
+        PartitionSeverity::NoLeader,
+        "its leader does not answer"
+    );
     harness.cluster.has_failed_over = true;
     harness.advance(3_000);
     let view = harness.view(Some(ExplanationSubject::Broker(BrokerId(2))));

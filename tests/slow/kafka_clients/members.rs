@@ -367,7 +367,7 @@ fn a_consumer_that_began_at_the_end_leaves_no_lag_until_a_record_arrives() {
 
     // Another program with the same client id reads from the beginning.
     server.ctl("kill coordinator of billing");
-    server.ctl("wait no-leader = 0 --within 60s");
+    server.ctl("wait leaderless = 0 --within 60s");
     read_partition(&server, TOPIC, 0, 0);
     server.ctl("wait lag billing = 0 --within 60s");
 

@@ -253,5 +253,6 @@ fn every_kind_of_finding_is_reached_by_a_test() {
         .into_iter()
         .flat_map(|script| script.reaches)
         .copied();
-    assert_eq!(kinds, reached.chain(["rule_broken"]).collect());
+    let with_own_tests = ["rule_broken", "broker_silent", "connecting"];
+    assert_eq!(kinds, reached.chain(with_own_tests).collect());
 }

@@ -228,7 +228,7 @@ fn draw_group(
     };
     let areas = stack(frame.body, steps);
 
-    let summary = [true, false].map(|is_long| group_summary(pen, group, is_long));
+    let summary = [true, false].map(|is_long| group_summary(pen, view, group, is_long));
     let fits = |summary: &Vec<StyledText<'_>>| {
         width(&group.name) + styled_width(summary) + 4 < frame.body.width
     };
@@ -342,7 +342,12 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
 
 /// The text beside a group's name: its assignor, generation and coordinator. The long form adds the
 /// protocol and the previous coordinator.
-fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<StyledText<'static>> {
+fn group_summary(
+    pen: &Pen<'_>,
+    view: &ClusterView,
+    group: &GroupDetail,
+    is_long: bool,
+) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let protocol = match &group.other_kind {
         Some(kind) => format!("{kind} group"),
@@ -368,6 +373,11 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
         ));
     }
 
+    if view.health.is_only_silent(group.coordinator) {
+        let text = format!("coordinator {} does not answer", group.coordinator);
+        pieces.push(styled(text, theme.fg(ColorRole::Lag)));
+        return pieces;
+    }
     if group.state == GroupState::NoCoordinator {
         pieces
             .push(styled(format!("{} no coordinator", glyphs::DEAD), theme.bold(ColorRole::Dead)));
