@@ -73,7 +73,7 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
     }
 
     let all_topics = fetch_all_topics(transport);
-    let uncommitted = found.partitions_without_commit(&all_topics);
+    let uncommitted = found.partitions_without_commit(groups, &all_topics);
     let committed = found.offsets.values().flat_map(BTreeMap::keys);
     let read = committed.chain(uncommitted.values().flatten()).collect();
     let ends = fetch_log_offsets(&read, &all_topics, topics::LATEST, transport);
@@ -108,6 +108,7 @@ impl Measurements {
     /// For each group, the partitions of its members' topics in which it has no offset.
     fn partitions_without_commit(
         &self,
+        groups: &[ListedGroup],
         all_topics: &[MetadataResponseTopic],
     ) -> BTreeMap<String, Vec<(String, i32)>> {
         let partition_counts: BTreeMap<String, usize> = all_topics
@@ -116,9 +117,18 @@ impl Measurements {
             .collect();
 
         let mut found: BTreeMap<String, Vec<_>> = BTreeMap::new();
-        for (group, offsets) in &self.offsets {
+        for ListedGroup { name: group, protocol_type, .. } in groups {
+            let Some(offsets) = self.offsets.get(group) else { continue };
             let members = self.members.get(group).into_iter().flatten();
-            for topic in BTreeSet::from_iter(members.flat_map(MemberDescription::topics)) {
+            let mut subscribed = BTreeSet::from_iter(members.flat_map(MemberDescription::topics));
+
+            // Only members give a group its protocol type. Once they have left, their offsets are
+            // all that a client can find of their subscription.
+            if subscribed.is_empty() && !protocol_type.is_empty() {
+                subscribed.extend(offsets.keys().map(|(topic, _)| topic));
+            }
+
+            for topic in subscribed {
                 let count = partition_counts.get(topic).copied().unwrap_or(0);
                 let all = (0..).take(count).map(|number| (topic.clone(), number));
                 let without_commit = all.filter(|at| !offsets.contains_key(at));

@@ -27,6 +27,7 @@ fn a_subscription_outlives_its_members_until_something_is_deleted() {
         run(format!("produce {name} --count 5 --partition 1"));
         let error = execute_err(&cluster, &format!("expect lag {name} = 0"));
         assert_contains(&error, "in 1 partition with records");
+        assert_contains(&run(format!("group list {name} --lag")), "≥0");
 
         run(deletion.to_owned());
         run(format!("topic create {name} --partitions 3 --if-not-exists"));
