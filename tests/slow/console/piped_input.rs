@@ -40,7 +40,7 @@ fn the_same_lines_give_the_same_run_whenever_they_arrive() {
     let late = await_output(home.path(), "Left.");
 
     let results =
-        early.lines().filter(|line| line.starts_with("orders-") || line.starts_with("T "));
+        early.lines().filter(|line| line.starts_with("orders-") || line.contains(", step "));
     assert_eq!(results.clone().count(), 7, "{early}");
     results.for_each(|line| assert_contains(&late, line));
 }
