@@ -29,6 +29,10 @@ const SIMULATED_ONLY: &[(&str, &str)] = &[
         "open-transaction",
         "it compares a producer id and a coordinator, which real brokers choose differently",
     ),
+    (
+        "power-cut",
+        "it has to cut the power before the disks sync, which real brokers do every second",
+    ),
     ("retention-overtakes", EXACT_OFFSETS),
     ("slow-not-dead", EXACT_OFFSETS),
     ("split-vote", "it sets the election timers of the voters, which only the simulator can do"),
@@ -40,8 +44,7 @@ const SIMULATED_ONLY: &[(&str, &str)] = &[
 ];
 
 /// The built-in lessons that hold on real brokers only if no reader stops between their pages.
-/// Meanwhile the followers would fetch the record, or the disks would sync it.
-const NEEDS_STOPPED_CLOCK: &[&str] = &["follow-one-record", "power-cut"];
+const NEEDS_STOPPED_CLOCK: &[&str] = &["follow-one-record"];
 
 /// Checks a lesson's name or file as the command line has it. `has_reader`: the lesson waits for
 /// keys or answers.
