@@ -150,8 +150,8 @@ impl Replica {
         }
     }
 
-    /// Whether it is a new leader whose high watermark may be below one that clients have seen. That
-    /// lasts until it reaches the start of the leader's epoch (KIP-207).
+    /// Whether it is a new leader whose high watermark may be below one that clients have seen.
+    /// That lasts until it reaches the start of the leader's epoch (KIP-207).
     pub(crate) fn is_high_watermark_behind(&self) -> bool {
         // Not the last stable offset: a transaction may be open since an earlier epoch.
         self.as_leader().is_some_and(|leader| leader.epoch_start > self.high_watermark)
