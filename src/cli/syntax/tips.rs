@@ -93,7 +93,10 @@ fn remove_guessed_deletions(error: &mut clap::Error, typed: &str) {
     };
 
     similar.retain(|name| CommandParseError::may_suggest(typed, name));
-    if !similar.is_empty() {
+    if similar.is_empty() {
+        // clap would leave a blank line for its empty list of further tips.
+        error.remove(ContextKind::Suggested);
+    } else {
         error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(similar));
     }
 }
