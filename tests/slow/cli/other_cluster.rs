@@ -191,7 +191,16 @@ fn no_verb_for_a_simulated_cluster_changes_the_one_on_its_reported_port() {
     eventually("the simulator", || succeeds("ctl topic create invoices").then_some(()));
     assert!(succeeds("topics delete invoices") && !succeeds("ctl topic describe invoices"));
 
-    for line in lines_of(&[CommandRoute::Requests, CommandRoute::Observation, CommandRoute::Host]) {
+    // Simulating loads is costly, so the verbs that let much time pass come before any load.
+    assert!(succeeds("ctl produce stop") && succeeds("ctl pause"));
+    let mut lines =
+        lines_of(&[CommandRoute::Requests, CommandRoute::Observation, CommandRoute::Host]);
+    lines.sort_by_key(|line| match line.split(' ').next() {
+        Some("chaos" | "restart") => 0,
+        Some("demo" | "run" | "speed") => 2,
+        _ => 1,
+    });
+    for line in lines {
         assert_spared(
             &tunnel,
             home.path(),
