@@ -30,7 +30,7 @@ fn a_broker_behind_a_slow_link_knows_a_topic_once_it_is_created() {
 
 #[test]
 fn a_lost_response_hides_no_offsets_and_moves_a_group_once() {
-    let server = ServerProcess::start(&["--brokers", "1"]);
+    let server = ServerProcess::start(&[]);
     server.ctl("topic create orders --partitions 1");
     server.ctl("produce orders --count 50");
     server.ctl("group reset billing orders --to 7 --execute");
