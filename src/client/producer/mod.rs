@@ -728,6 +728,9 @@ impl Producer {
                                 part.current_leader.leader_epoch,
                             );
                         self.needs_metadata |= !is_hinted;
+                        // A leader that is cut off times out, and still names itself.
+                        self.needs_leader_check |= error == ErrorCode::RequestTimedOut
+                            && self.options.environment == ClientEnvironment::Tcp;
                         if let Some(queue) = self.queues.get_mut(&partition) {
                             queue.last_error = Some(error);
                         }

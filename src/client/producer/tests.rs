@@ -336,3 +336,18 @@ fn a_producer_that_the_leader_has_forgotten_starts_a_new_epoch() {
         assert_eq!(producer.poll(100).requests.first().map(epoch_and_sequence), repeated);
     }
 }
+
+#[test]
+fn after_a_timeout_of_the_leader_the_other_brokers_are_asked_for_its_successor() {
+    let (mut producer, call) = ready_producer(ProducerOptions::default());
+    producer.brokers = vec![BrokerId(1), BrokerId(2)];
+    let part =
+        PartitionProduceResponse::default().with_error_code(ErrorCode::RequestTimedOut.code());
+    let topic = TopicProduceResponse::default()
+        .with_name(to_topic_name("t"))
+        .with_partition_responses(vec![part]);
+    respond(&mut producer, 0, &call, ProduceResponse::default().with_responses(vec![topic]).into());
+
+    let other = DestinationBroker::Broker(BrokerId(2));
+    assert!(producer.poll(0).requests.iter().any(|call| call.to == other));
+}
