@@ -223,10 +223,10 @@ impl FakeCluster {
         };
         self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
-            return ClientRequestResult::Failed(ClientRequestError::connection_failed(format!(
-                "kafka:{}: Connection refused (os error 111)",
-                9_000 + broker
-            )));
+            return ClientRequestResult::Failed(ClientRequestError::new(
+                ClientRequestErrorKind::ConnectionRefused,
+                format!("kafka:{}: Connection refused (os error 111)", 9_000 + broker),
+            ));
         }
         let refused = self.refused.get(&call.request.api()).map_or(0, |error| error.code());
         let response = match &call.request {
