@@ -186,8 +186,8 @@ pub(crate) fn cycle_timeline_span(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Takes a simulated cluster to just after the previous or the next event, because events have whole
-/// milliseconds. The latest moment follows the last event.
+/// Takes a simulated cluster to just after the previous or the next event, because events have
+/// whole milliseconds. The latest moment follows the last event.
 fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     if is_forward {
         let next = model.view.host.world.and_then(|world| world.next_event);

@@ -205,7 +205,7 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
     ]
 }
 
-/// `orders, clicks`, or `orders +7`
+/// `orders, clicks`, or `orders and 7 more`
 fn format_topics(group: &GroupSummary) -> String {
     match &group.topics[..] {
         [first, others @ ..] if others.len() > 1 => format!("{first} and {} more", others.len()),

@@ -324,8 +324,8 @@ impl SimTimeline {
             return None;
         }
 
-        // The run of a seed stops only at its steps, so it can remain in the millisecond of an event
-        // that it has passed.
+        // The run of a seed stops only at its steps, so it can remain in the millisecond of an
+        // event that it has passed.
         let from = if self.has_seeded_plan() { self.next_event_at()? } else { self.now() };
         let event = self.latest_observer.as_ref()?.observer.first_event_from(from.as_millis());
         event.filter(|(_, at_ms)| *at_ms < self.latest_time.as_millis())
