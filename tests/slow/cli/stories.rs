@@ -107,7 +107,7 @@ fn a_picture_has_its_caption_and_nothing_of_the_console() {
 
     let console = slide(&[]);
     let picture = slide(&["--picture"]);
-    for part in ["1/1", "$ kill 1", "? help", "Look."] {
+    for part in ["2/2", "$ kill 1", "? help", "Look."] {
         assert!(console.contains(part) && !picture.contains(part), "{part}\n{console}\n{picture}");
     }
     assert!(picture.contains("The leader dies now.") && picture.contains("✕ dead"), "{picture}");
