@@ -425,7 +425,7 @@ impl AdminError {
     }
 
     /// This error of a broker, as its response to a read of a partition that it leads by the
-    /// metadata. Kafka's `OffsetFetcherUtils` retries these codes.
+    /// metadata. Kafka's consumer retries these codes.
     fn of_leader(self) -> AdminError {
         let is_failover = matches!(
             self.code,

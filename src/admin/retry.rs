@@ -1,4 +1,4 @@
-//! The retry rule of all admin commands, as in Kafka's `KafkaAdminClient`: after a refused or lost
+//! The retry rule of all admin commands, as in Kafka's admin client: after a refused or lost
 //! connection, a timeout, or a moved leader or coordinator, an attempt starts again with new
 //! metadata, until the deadline of the command.
 //!

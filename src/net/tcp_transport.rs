@@ -401,7 +401,7 @@ impl TcpTransport {
         self.runtime.block_on(self.driver.step(limit));
     }
 
-    /// Passes requests for brokers of the metadata to `send`, and pairs each result with its broker.
+    /// Passes requests for brokers of the metadata to `send`, and adds the broker to each result.
     fn send_to_brokers(
         &mut self,
         requests: Vec<(BrokerId, Request)>,

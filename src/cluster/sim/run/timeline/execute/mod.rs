@@ -341,8 +341,8 @@ impl SimTransport<'_> {
                 || self.timeline.advance().is_none()
             {
                 self.next += 1;
-                // Without a controller there is no failover to wait for. Lessons about a lost quorum
-                // depend on the time at which the command ends.
+                // Without a controller there is no failover to wait for. Lessons about a lost
+                // quorum depend on the time at which the command ends.
                 let is_retriable = self.timeline.world().controller().flatten().is_some();
                 let reason = format!("broker {broker} does not answer");
                 return Err(ClientRequestError {
