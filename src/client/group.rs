@@ -138,6 +138,11 @@ impl GroupConsumer {
         self.member.leave(now_ms, within_ms);
     }
 
+    /// Looks for the coordinator again if JoinGroup or SyncGroup has no response for this long.
+    pub fn limit_request_timeout(&mut self, timeout_ms: u64) {
+        self.member.request_timeout_max_ms = timeout_ms;
+    }
+
     /// The membership.
     pub fn member(&self) -> &GroupMember {
         &self.member

@@ -111,6 +111,9 @@ pub struct ConsumerOptions {
     /// Whether it reports missed records ([`Consumer::take_gaps`]), and reads a topic that is
     /// created again from its beginning.
     pub reports_gaps: bool,
+    /// Whether it looks up no start offset between a failed Metadata request and the next response.
+    /// The leader that it knows may be suspended, which would cost another timeout.
+    pub awaits_metadata_after_failure: bool,
     pub environment: ClientEnvironment,
 }
 
@@ -130,6 +133,7 @@ impl Default for ConsumerOptions {
             rack: None,
             end_rule: EndOffsetRule::LastFetched,
             reports_gaps: false,
+            awaits_metadata_after_failure: false,
             environment: ClientEnvironment::Tcp,
         }
     }
@@ -260,6 +264,8 @@ pub struct Consumer {
     metadata_until_ms: u64,
     /// The broker that returned the leader has old metadata: the next request goes to another one.
     has_stale_metadata: bool,
+    /// The last Metadata request has had no response.
+    has_metadata_failed: bool,
     brokers: BTreeSet<BrokerId>,
     /// The last broker that got such a request.
     last_metadata_broker: Option<BrokerId>,
@@ -297,6 +303,7 @@ impl Consumer {
             needs_metadata: true,
             metadata_until_ms: u64::MAX,
             has_stale_metadata: false,
+            has_metadata_failed: false,
             brokers: BTreeSet::new(),
             last_metadata_broker: None,
             not_before_ms: 0,
@@ -493,6 +500,10 @@ impl Consumer {
 
     /// Requests the start offsets from the leaders.
     fn request_start_offsets(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
+        if self.has_metadata_failed && self.options.awaits_metadata_after_failure {
+            return;
+        }
+
         let mut by_leader: BTreeMap<BrokerId, Vec<(TopicPartition, i64, i32)>> = BTreeMap::new();
         for (partition, position) in &mut self.positions {
             if position.next.is_some() || position.is_in_flight {
@@ -998,9 +1009,11 @@ impl Client for Consumer {
 
         match (pending, result) {
             (ConsumerRequestKind::Metadata, ClientRequestResult::Response(response)) => {
+                self.has_metadata_failed = false;
                 self.on_metadata(now_ms, &response)
             }
             (ConsumerRequestKind::Metadata, ClientRequestResult::Failed(_)) => {
+                self.has_metadata_failed = true;
                 self.needs_metadata = true;
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }

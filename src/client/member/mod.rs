@@ -201,6 +201,8 @@ enum GroupLeaveState {
 #[derive(Debug, Clone)]
 pub struct GroupMember {
     options: GroupMemberClientOptions,
+    /// The longest timeout of a request, in milliseconds.
+    pub(crate) request_timeout_max_ms: u64,
     calls: InFlightRequests<GroupMemberRequestKind>,
     coordinator: Option<BrokerId>,
     /// Before this nothing that failed is tried again.
@@ -244,6 +246,7 @@ impl GroupMember {
         };
 
         GroupMember {
+            request_timeout_max_ms: u64::MAX,
             options,
             calls: InFlightRequests::starting_after_id(0),
             coordinator: None,
@@ -382,6 +385,7 @@ impl GroupMember {
             }
             _ => TIMEOUT_MS,
         };
+        let timeout_ms = timeout_ms.min(self.request_timeout_max_ms);
         self.calls.send(output, to, request, timeout_ms, Some(pending));
     }
 

@@ -35,6 +35,9 @@ use std::time::Duration;
 
 /// How long a member without partitions waits for some.
 const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
+/// A member leaves a suspended coordinator after this many milliseconds, so that it can join at the
+/// next one within [`COMMAND_TIMEOUT`].
+const JOIN_TIMEOUT_MS: u64 = 20_000;
 /// [`ReadUntil::Count`] has this long to reach the end once, also with a shorter timeout.
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// A job that follows until a time waits this much longer for the records of that time.
@@ -194,6 +197,7 @@ impl ConsumeJobOptions {
         ConsumerOptions {
             end_rule,
             reports_gaps: true,
+            awaits_metadata_after_failure: true,
             raw_batches: !has_group,
             follows: self.follows(),
             max_bytes: if has_group { GROUP_FETCH_BYTES_MAX } else { FETCH_BYTES_MAX },
@@ -304,9 +308,17 @@ impl<K: RecordSink> ConsumeJob<K> {
             .has_ambiguous_number()
             .then(|| Box::new(EndOffsetLookup::new(&options.topic, consumer.clone())));
 
+        let mut consumer =
+            AnyConsumer::new(&options.topic, &options.membership, consumer, member_id);
+        if let AnyConsumer::Group(member) = &mut consumer
+            && !options.waits_for_rebalance
+        {
+            member.limit_request_timeout(JOIN_TIMEOUT_MS);
+        }
+
         ConsumeJob {
             sink,
-            consumer: AnyConsumer::new(&options.topic, &options.membership, consumer, member_id),
+            consumer,
             lookup: TopicLookup::new(&options.topic),
             end_lookup,
             ended: BTreeSet::new(),

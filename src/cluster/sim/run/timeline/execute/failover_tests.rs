@@ -345,3 +345,18 @@ fn a_list_names_a_silent_broker_and_has_the_groups_of_the_others() {
     assert!(reason.starts_with(&format!("the groups of broker {silent} are missing")), "{reason}");
     assert_eq!(partial.text, "billing");
 }
+
+#[test]
+#[ignore = "slow"]
+fn consume_leaves_a_suspended_leader_or_coordinator_in_time() {
+    let start = new_cluster();
+    for (line, broker) in
+        [("consume orders --from 2h --until 1h", 2), ("consume orders --group billing --max 10", 1)]
+    {
+        for quarters in 0..3 {
+            let fault = Fault::Outage(Outage::Suspend(BrokerId(broker)), quarters);
+            let (reply, _) = run_with_fault(&start, line, fault);
+            assert!(reply.is_success(), "{line}, {fault:?}: {reply:?}");
+        }
+    }
+}
