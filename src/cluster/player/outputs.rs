@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 /// Claims for the end, if they are true there.
 const FINAL_EXPECTATIONS: [&str; 5] =
-    ["no-leader = 0", "under-replicated = 0", "lost = 0", "duplicated = 0", "reordered = 0"];
+    ["leaderless = 0", "under-replicated = 0", "lost = 0", "duplicated = 0", "reordered = 0"];
 
 /// The lesson with the output of its simulated cluster, and with claims that are true at its end:
 /// it passes its check.
