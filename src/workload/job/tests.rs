@@ -10,7 +10,7 @@ use kafka_protocol::messages::{self, FetchRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_client::{Client, ClientRequestResult, OutgoingClientRequest};
+use kafkarium_client::{Client, ClientRequestError, ClientRequestResult, OutgoingClientRequest};
 use kafkarium_command::{
     Command, ConsumeCommand, Entrance, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
 };
@@ -67,7 +67,7 @@ impl Broker {
     /// Answers the requests of a client, and lets 100 ms pass.
     fn step(&mut self, client: &mut impl Client) {
         self.pending.extend(client.poll(self.now_ms).requests);
-        for call in std::mem::take(&mut self.pending) {
+        for mut call in std::mem::take(&mut self.pending) {
             self.was_joined |= matches!(call.request, Request::JoinGroup(_));
             match self.respond(&call.request) {
                 Some(response) if self.now_ms >= (self.answers_from_ms)(&call.request) => {
@@ -77,7 +77,15 @@ impl Broker {
                         ClientRequestResult::Response(Box::new(response)),
                     );
                 }
-                _ => self.pending.push(call),
+                // As a driver does. A request beyond its timeout would count as a slow response.
+                _ if call.timeout_ms == 0 && matches!(call.request, Request::JoinGroup(_)) => {
+                    let error = ClientRequestError::connection_failed("no response in time");
+                    client.on_result(self.now_ms, call.id, ClientRequestResult::Failed(error));
+                }
+                _ => {
+                    call.timeout_ms = call.timeout_ms.saturating_sub(100);
+                    self.pending.push(call);
+                }
             }
         }
         self.now_ms += 100;
