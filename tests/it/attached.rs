@@ -2,7 +2,7 @@
 //! except for what clients cannot see.
 
 use crate::support::attached::{attach, execute_ok, run_line, view_request};
-use crate::support::child_process::OutputInTime;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, client_command, eventually, start_live_cluster};
 use kafkarium_attached::{AttachedBackend, ClusterHealth};
 use kafkarium_command::parse_line;
@@ -226,14 +226,9 @@ fn an_attached_cluster_is_changed_only_with_operate() {
     cluster.shut_down();
 }
 
-/// The exit code and output of `kafkarium status`.
-fn run_status(servers: &str) -> (Option<i32>, String) {
-    let mut command = client_command();
-    let output = command
-        .args(["status", "--output", "json", "-b", servers])
-        .output_in_time()
-        .expect("it starts");
-    (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+/// Runs `kafkarium status` with JSON as its output.
+fn run_status(servers: &str) -> Ended {
+    client_command().args(["status", "--output", "json", "-b", servers]).run_to_end()
 }
 
 #[test]
@@ -241,15 +236,15 @@ fn status_reports_health_in_its_exit_code() {
     let mut server = ServerProcess::start(&[]);
     server.ctl("topic create orders --partitions 3 --replicas 3");
     let servers = server.bootstrap();
-    let (code, output) = run_status(&servers);
+    let Ended { code, stdout: output, .. } = run_status(&servers);
     assert_eq!(code, Some(0), "{output}");
     assert!(output.contains(r#""health":"healthy""#), "{output}");
     server.ctl("kill 2");
-    let (code, output) = run_status(&servers);
+    let Ended { code, stdout: output, .. } = run_status(&servers);
     assert_eq!(code, Some(1), "{output}");
     assert!(output.contains(r#""2":"Silent""#), "{output}");
     server.kill_process();
-    assert_eq!(run_status(&servers).0, Some(68));
+    assert_eq!(run_status(&servers).code, Some(68));
 }
 
 #[test]

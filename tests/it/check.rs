@@ -1,7 +1,8 @@
 //! `kafkarium check` passes a correct service, and leaves no process behind.
 
 use crate::support::checked_service::{check, check_service, run_service_if_started};
-use crate::support::child_process::{ChildProcess, OutputInTime, join_in_time};
+use crate::support::child_process::{ChildProcess, join_in_time};
+use crate::support::runner::RunToEnd;
 use rustix::process::Signal;
 use serde_json::Value;
 use std::fs;
@@ -15,8 +16,9 @@ fn a_correct_service_passes_with_input_from_a_schema() {
     let schema = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"int"},{"name":"item","type":"string"}]}"#;
     fs::write(home.path().join("order.avsc"), schema).expect("written");
     let options = "--schema=order.avsc --match=id --scenario=lost-response --scenario=kill-before-commit --output=json";
-    let (code, report) = check_service(home.path(), "correct", options);
-    assert_eq!(code, Some(0), "{report}");
+    let ended = check_service(home.path(), "correct", options);
+    let report = ended.printed();
+    assert_eq!(ended.code, Some(0), "{report}");
     let report: Value = serde_json::from_str(&report).expect("JSON");
     let verdicts: Vec<_> =
         report["scenarios"].as_array().expect("a list").iter().map(|it| &it["verdict"]).collect();
@@ -32,12 +34,7 @@ fn no_process_remains_after_an_interrupt_or_a_kill() {
     for signal in [Signal::INT, Signal::TERM, Signal::KILL] {
         let home = tempfile::tempdir().expect("a folder");
         // The pipe ends when the last process that has it open ends.
-        assert!(
-            Command::new("mkfifo")
-                .arg(home.path().join("pipe"))
-                .output_in_time()
-                .is_ok_and(|output| output.status.success())
-        );
+        assert!(Command::new("mkfifo").arg(home.path().join("pipe")).run_to_end().is_success());
         let mut command = check(home.path(), "--stuck-after=1h --junit=report.xml");
         // With `set -m` the subshell leads a new group, which a check finds only on Linux. Its
         // child has no variables, like one that starts just after the search for them.

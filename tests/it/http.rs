@@ -2,8 +2,8 @@
 //!
 //! `tests/clients/run prometheus` has a real Prometheus read the same and evaluate the alert rules.
 
-use crate::support::child_process::OutputInTime;
 use crate::support::http::{Headers, JSON, get_json, http_request, metric, post_command, send};
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, kafkarium_command};
 use kafkarium_http::OPENAPI_JSON;
 use kafkarium_http::metrics::METRICS;
@@ -188,24 +188,22 @@ fn an_unusable_address_is_reported_before_anything_starts() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = taken.local_addr().expect("its address").port().to_string();
     let home = tempfile::tempdir().expect("a temporary folder");
-    let refused = |args: &[&str]| {
-        let output = kafkarium_command(home.path()).args(args).output_in_time().expect("it starts");
-        (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
-    };
+    let refused = |args: &[&str]| kafkarium_command(home.path()).args(args).run_to_end();
     for verb in [
         &["serve", "--ephemeral", "--port=0"][..],
         &["attach", "-b", "127.0.0.1:1", "--plain"],
         &["play", "--live", "leader-failover"],
     ] {
-        let (code, stderr) = refused(&[verb, &["--http", &port]].concat());
+        let Ended { code, stderr, .. } = refused(&[verb, &["--http", &port]].concat());
         assert!(
             code == Some(69) && stderr.contains("--http 127.0.0.1:0"),
             "{verb:?}: {code:?} {stderr}"
         );
     }
-    let (code, stderr) = refused(&["serve", "--ephemeral", "--port=0", "--http", "0.0.0.0:0"]);
+    let Ended { code, stderr, .. } =
+        refused(&["serve", "--ephemeral", "--port=0", "--http", "0.0.0.0:0"]);
     assert!(code == Some(2) && stderr.contains("--http-token"), "{code:?} {stderr}");
-    let (code, stderr) = refused(&["play", "leader-failover", "--http", "0"]);
+    let Ended { code, stderr, .. } = refused(&["play", "leader-failover", "--http", "0"]);
     assert!(code == Some(2) && stderr.contains("--live"), "{code:?} {stderr}");
 }
 

@@ -1,7 +1,7 @@
 //! What a cluster saw, kept in a file: written by `ctl`, over HTTP and by earlier versions, and
 //! opened again.
 
-use crate::support::child_process::run_with_input;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
 use kafkarium_cluster::recorded::PlaybackBackend;
 use kafkarium_observer::observation::file::ClusterStateRecording;
@@ -10,13 +10,12 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::Output;
 use std::sync::Arc;
 
 /// Opens a recording with the program, as lines, and says something there.
-fn open_recording(file: &Path, input: &str) -> Output {
+fn open_recording(file: &Path, input: &str) -> Ended {
     let mut command = kafkarium_command(file.parent().expect("a folder"));
-    run_with_input(command.arg("open").arg(file), input)
+    command.arg("open").arg(file).run_with_input(input)
 }
 
 /// The first moment at which something is so, from the oldest on.
@@ -88,10 +87,9 @@ fn a_recording_is_saved_and_opened_again() {
     fs::write(server.folder().join("fetched.krec"), &response[begin..]).expect("written");
     assert_shows_kill(&server.folder().join("fetched.krec"));
 
-    let Output { status, stdout, .. } = open_recording(&file, "partitions orders\nkill 1\n");
-    let output = String::from_utf8_lossy(&stdout);
+    let Ended { code, stdout: output, .. } = open_recording(&file, "partitions orders\nkill 1\n");
     assert!(
-        output.contains("orders-0") && output.contains("this is a recording") && !status.success(),
+        output.contains("orders-0") && output.contains("this is a recording") && code != Some(0),
         "{output}"
     );
     let recorded = zstd::decode_all(&fs::read(&file).expect("there")[8..]).expect("whole");
@@ -109,12 +107,11 @@ fn a_file_that_cannot_be_shown_is_refused_with_the_reason() {
     ] {
         let file = home.path().join(name);
         fs::write(&file, bytes).expect("written");
-        let Output { status, stderr, .. } = open_recording(&file, "");
-        let output = String::from_utf8_lossy(&stderr);
+        let Ended { code, stderr: output, .. } = open_recording(&file, "");
         assert!(output.contains(reason) && output.contains(name), "{output}");
-        assert_eq!(status.code(), Some(exit), "{name}");
+        assert_eq!(code, Some(exit), "{name}");
     }
-    assert_eq!(open_recording(&home.path().join("nothing"), "").status.code(), Some(66));
+    assert_eq!(open_recording(&home.path().join("nothing"), "").code, Some(66));
 }
 
 /// `kafkarium ctl keep` has made them, each with the last program of its format; `tests/formats`

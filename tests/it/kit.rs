@@ -1,8 +1,8 @@
 //! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in
 //! tokio's runtimes.
 
-use crate::support::child_process::OutputInTime;
 use crate::support::http::http_request;
+use crate::support::runner::RunToEnd;
 use crate::support::{TIMEOUT, isolated_command, kit_builder};
 use kafkarium::Cluster;
 use kafkarium::kit::{Error, Ledger, LostOffsetRange, NewRecord, RecordPosition};
@@ -255,10 +255,9 @@ fn lost_counts_the_records_of_other_programs_beside_a_load() -> Result<(), Error
     let leader = kafka.bootstrap().split(',').next().expect("a broker");
     let home = tempfile::tempdir().expect("a folder");
     let mut produce = crate::support::kafkarium_command(home.path());
-    let written = produce
-        .args(["produce", "invoices", "-b", leader, "--acks=1", "--count=10"])
-        .output_in_time();
-    assert!(written.is_ok_and(|output| output.status.success()));
+    let written =
+        produce.args(["produce", "invoices", "-b", leader, "--acks=1", "--count=10"]).run_to_end();
+    assert!(written.is_success());
     kafka.run("kill 1")?;
     kafka.wait("leader invoices-0 = 2", TIMEOUT)?;
     kafka.heal()?;
@@ -295,10 +294,9 @@ fn a_recording_is_saved_under_any_test_name() -> Result<(), Error> {
         let mut command =
             isolated_command(&std::env::current_exe().expect("this program"), home.path());
         command.env("HAS_OWN_TMPDIR", "1").env("TMPDIR", temporary.path());
-        let output = command
-            .args(["--exact", "kit::a_recording_is_saved_under_any_test_name"])
-            .output_in_time();
-        assert!(output.as_ref().is_ok_and(|output| output.status.success()), "{output:?}");
+        let output =
+            command.args(["--exact", "kit::a_recording_is_saved_under_any_test_name"]).run_to_end();
+        assert!(output.is_success(), "{output:?}");
         assert_eq!(
             std::fs::read_dir(temporary.path().join("kafkarium")).expect("the recordings").count(),
             2

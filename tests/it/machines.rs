@@ -3,6 +3,7 @@
 
 use crate::support::child_process::{ChildProcess, OutputInTime};
 use crate::support::cli::home;
+use crate::support::runner::RunToEnd;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{
     ServerProcess, TIMEOUT, assert_contains, eventually, free_ports, isolated_command,
@@ -110,8 +111,8 @@ fn another_program_on_the_ipv6_port_causes_a_warning() {
 
     // The other program never answers.
     let mut command = kafkarium_command(server.folder());
-    let output = command.args(["topics", "--data=data"]).output_in_time().expect("it starts");
-    assert!(output.status.success(), "{output:?}");
+    let output = command.args(["topics", "--data=data"]).run_to_end();
+    assert!(output.is_success(), "{output:?}");
 }
 
 #[test]
@@ -135,8 +136,8 @@ fn commands_find_a_cluster_with_long_paths_and_no_runtime_folder() {
             assert_eq!(server.exit_status(), None, "{line}");
             long.join("ready").exists().then_some(())
         });
-        let output = command("ctl expect alive = 1").output_in_time().expect("it starts");
-        assert!(output.status.success(), "{line}: {output:?}");
+        let output = command("ctl expect alive = 1").run_to_end();
+        assert!(output.is_success(), "{line}: {output:?}");
         assert!(server.stop(Signal::TERM).success());
     }
 }

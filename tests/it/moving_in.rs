@@ -1,8 +1,8 @@
 //! Kafka's own settings start a cluster: a `server.properties`, the variables of its images, a
 //! compose file, and `--init`.
 
-use crate::support::child_process::{OutputInTime, run_with_input};
 use crate::support::metadata::{wait_for_all_brokers, wait_for_topic};
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, TIMEOUT, free_ports, kafkarium_command};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -10,15 +10,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Runs a command, and returns its exit code with all that it prints.
-fn run(home: &Path, variables: &[(&str, &str)], line: &str) -> (i32, String) {
-    let output = kafkarium_command(home)
+/// Runs a command line with these variables. No signal may end it.
+fn run(home: &Path, variables: &[(&str, &str)], line: &str) -> Ended {
+    kafkarium_command(home)
         .envs(variables.iter().copied())
         .args(line.split(' '))
-        .output_in_time()
-        .expect("it starts");
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    (output.status.code().expect("it exits"), printed)
+        .run_to_end()
+        .assert_exited()
 }
 
 #[test]
@@ -69,9 +67,10 @@ fn a_server_properties_gives_mapped_ports_users_and_a_key_store() {
             &format!("topics create t -b localhost:{secured} --command-config {file}"),
         )
     };
-    assert_ne!(create("wrong").0, 0);
-    let (code, printed) = create("right");
-    assert_eq!(code, 0, "{printed}");
+    assert_ne!(create("wrong").exit_code(), 0);
+    let ended = create("right");
+    let printed = ended.printed();
+    assert_eq!(ended.exit_code(), 0, "{printed}");
 }
 
 #[test]
@@ -81,11 +80,13 @@ fn a_port_in_use_is_changed_where_it_was_set() {
     let port = taken.local_addr().expect("its address").port();
     let serve =
         |option: String| run(home.path(), &[], &format!("serve --ephemeral --brokers 1 {option}"));
-    let (code, printed) = serve(format!("--port {port}"));
-    assert!(code == 69 && printed.contains(": --port "), "{printed}");
-    let (code, printed) = serve(format!("--set listeners=PLAINTEXT://127.0.0.1:{port}"));
+    let ended = serve(format!("--port {port}"));
+    let printed = ended.printed();
+    assert!(ended.exit_code() == 69 && printed.contains(": --port "), "{printed}");
+    let ended = serve(format!("--set listeners=PLAINTEXT://127.0.0.1:{port}"));
+    let printed = ended.printed();
     assert!(
-        code == 69
+        ended.exit_code() == 69
             && printed.contains("change the port in listeners")
             && !printed.contains("--port"),
         "{printed}"
@@ -101,8 +102,9 @@ fn variables_that_cannot_work_are_refused_in_one_message() {
         ("KAFKA_CFG_PROCESS_ROLES", "controller"),
         ("KAFKA_CREATE_TOPIC_POLICY_CLASS_NAME", "com.example.Policy"),
     ];
-    let (code, printed) = run(home.path(), &variables, "serve --ephemeral --port 0");
-    assert_eq!(code, 2, "{printed}");
+    let ended = run(home.path(), &variables, "serve --ephemeral --port 0");
+    let printed = ended.printed();
+    assert_eq!(ended.exit_code(), 2, "{printed}");
     assert!(printed.contains("3 settings cannot work"), "{printed}");
     assert!(variables[1..].iter().all(|(name, _)| printed.contains(name)), "{printed}");
 }
@@ -127,7 +129,7 @@ fn init_commands_run_once_and_before_the_cluster_is_ready() {
             ("KAFKARIUM_BOOTSTRAP", &*server.bootstrap()),
             ("KAFKARIUM_SCHEMA_REGISTRY", &format!("http://{registry}")),
         ];
-        run(server.folder(), &variables, line).1
+        run(server.folder(), &variables, line).printed()
     };
     assert_eq!(ask(&server, "consume orders"), "{\"id\":7}\n");
     assert!(ask(&server, "users list").contains("ann"));
@@ -162,12 +164,13 @@ fn a_failed_init_command_ends_the_start_with_its_line() {
     let home = tempfile::tempdir().expect("a folder");
     fs::write(home.path().join("init"), "# The shop\ntopics create orders --replicas 5\n")
         .expect("written");
-    let (code, printed) = run(
+    let ended = run(
         home.path(),
         &[],
         "serve --ephemeral --brokers 1 --port 0 --init init --ready-file ready",
     );
-    assert!(code != 0 && printed.contains("init, line 2: "), "{printed}");
+    let printed = ended.printed();
+    assert!(ended.exit_code() != 0 && printed.contains("init, line 2: "), "{printed}");
     assert!(!home.path().join("ready").exists());
 }
 
@@ -176,10 +179,11 @@ fn init_accepts_a_topic_that_exists_as_its_line_wants_it() {
     let home = tempfile::tempdir().expect("a folder");
     let lines = "topics create orders --partitions 2\ntopics create orders --partitions=2\ntopics create orders --partitions 5\n";
     fs::write(home.path().join("init"), lines).expect("written");
-    let (code, printed) =
-        run(home.path(), &[], "serve --ephemeral --brokers 1 --port 0 --init init");
+    let ended = run(home.path(), &[], "serve --ephemeral --brokers 1 --port 0 --init init");
+    let printed = ended.printed();
     assert!(
-        code == 1 && printed.contains("line 3: orders already exists, and has 2 partitions"),
+        ended.exit_code() == 1
+            && printed.contains("line 3: orders already exists, and has 2 partitions"),
         "{printed}"
     );
 }
@@ -265,8 +269,8 @@ fn a_compose_file_gives_a_broker_0_that_fails_over_and_a_data_folder_keeps_its_i
     write(server.folder(), 5).expect("written");
     server.start_process();
     assert_eq!(ports_by_id(&server), [(0, 0), (1, 1), (2, 2)].into());
-    let (_, records) =
-        run(server.folder(), &[], &format!("consume orders -b {}", server.bootstrap()));
+    let records =
+        run(server.folder(), &[], &format!("consume orders -b {}", server.bootstrap())).printed();
     assert_eq!(records.lines().count(), 30, "{records}");
 }
 
@@ -275,14 +279,14 @@ fn a_simulated_cluster_ignores_the_variables_of_the_users_own_cluster() {
     let home = tempfile::tempdir().expect("a folder");
     let variables =
         [("KAFKARIUM_DATA", "data"), ("KAFKARIUM_INIT", "init"), ("KAFKARIUM_TIMING", "kafka")];
-    let output = run_with_input(
-        kafkarium_command(home.path()).envs(variables).args(["up", "--sim", "--plain"]),
-        "status\n",
-    );
-    assert!(output.status.success() && !home.path().join("data").exists(), "{output:?}");
-    assert_eq!(run(home.path(), &variables, "up --sim --plain --data data").0, 2);
+    let output = kafkarium_command(home.path())
+        .envs(variables)
+        .args(["up", "--sim", "--plain"])
+        .run_with_input("status\n");
+    assert!(output.is_success() && !home.path().join("data").exists(), "{output:?}");
+    assert_eq!(run(home.path(), &variables, "up --sim --plain --data data").exit_code(), 2);
 
-    let (_, printed) = run(home.path(), &variables, "serve --incident no-such-incident");
+    let printed = run(home.path(), &variables, "serve --incident no-such-incident").printed();
     assert!(
         printed.contains("no-such-incident") && !printed.contains("cannot be used"),
         "{printed}"

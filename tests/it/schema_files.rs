@@ -1,9 +1,8 @@
 //! Records without a registry: the built program with `--schema-file`.
 
-use crate::support::child_process::OutputInTime;
+use crate::support::runner::{RunToEnd, input_file};
 use crate::support::{ServerProcess, free_ports, kafkarium_command, tolerant_flags};
 use std::path::Path;
-use std::process::Command;
 
 const SHOP: &str = r#"syntax = "proto3"; package shop; import "city.proto";
     message Order { int64 id = 1; City city = 2; } message OrderKey { string id = 1; }"#;
@@ -24,35 +23,16 @@ fn write_schema_files(folder: &Path) {
     }
 }
 
-/// The output of a command with an input, or its exit code and its errors.
-fn run_with_input(
-    mut command: Command,
-    folder: &Path,
-    input: &str,
-) -> Result<String, (Option<i32>, String)> {
-    std::fs::write(folder.join("input"), input).expect("written");
-    let output = command
-        .stdin(std::fs::File::open(folder.join("input")).expect("there"))
-        .output_in_time()
-        .expect("it starts");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    if output.status.success() {
-        Ok(text(&output.stdout))
-    } else {
-        Err((output.status.code(), text(&output.stderr)))
-    }
-}
-
 #[test]
 fn commands_write_and_read_records_with_schema_files() {
     let server = ServerProcess::start_on(1, &["--ephemeral"], write_schema_files);
     let try_run = |args: &[&str], files: &[&str], input: &str| {
         let mut command = kafkarium_command(server.folder());
         command.args(args).args(files).args(["-b", &server.bootstrap()]);
-        run_with_input(command, server.folder(), input)
+        command.stdin(input_file(server.folder(), input)).run_to_end()
     };
     let run = |args: &[&str], files: &[&str], input: &str| {
-        try_run(args, files, input).expect("it succeeds")
+        try_run(args, files, input).assert_success().stdout
     };
     server.ctl("topic create orders --partitions 1");
     server.ctl("topic create totals --partitions 1");
@@ -115,8 +95,8 @@ fn commands_write_and_read_records_with_schema_files() {
         ),
         (&["sql", "select 1"], &["--schema-file=none.avsc"], 66, "none.avsc: "),
     ] {
-        let (exit, errors) = try_run(args, files, "").expect_err(cause);
-        assert!(exit == Some(code) && errors.contains(cause), "{exit:?}: {errors}");
+        let ended = try_run(args, files, "");
+        assert!(ended.code == Some(code) && ended.stderr.contains(cause), "{cause}: {ended:?}");
     }
 }
 
@@ -134,7 +114,8 @@ fn the_console_of_a_hosted_cluster_encodes_and_decodes() {
         produce orders --escapes --value '\x08\x09'
         consume orders
         "#;
-    let output = run_with_input(command, folder.path(), script).expect("it succeeds");
+    command.stdin(input_file(folder.path(), script));
+    let output = command.run_to_end().assert_success().stdout;
     assert!(
         output.contains(r#"{"id":0,"city":{"zip":"801"}}"#) && output.contains(r#"{"id":9}"#),
         "{output}"

@@ -2,8 +2,8 @@
 //! people's serializers use it.
 
 use crate::http::assert_responses;
-use crate::support::child_process::OutputInTime;
 use crate::support::metadata::wait_for_topic_setting;
+use crate::support::runner::RunToEnd;
 use crate::support::{ServerProcess, free_ports, kafkarium_command};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use kafkarium_net::config::ConnectionConfig;
@@ -202,15 +202,9 @@ fn run(server: &ServerProcess, args: &[&str]) -> String {
 
 fn run_with_registry(server: &ServerProcess, url: &str, args: &[&str]) -> String {
     let registry = format!("--schema-registry={url}");
-    let output = kafkarium_command(server.folder())
-        .args(args)
-        .arg(registry)
-        .args(["-b", &server.bootstrap()])
-        .output_in_time();
-    let output = output.expect("it starts");
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{args:?}: {stderr}");
-    String::from_utf8(output.stdout).expect("text")
+    let mut command = kafkarium_command(server.folder());
+    command.args(args).arg(registry).args(["-b", &server.bootstrap()]);
+    command.run_to_end().assert_success().stdout
 }
 
 #[test]

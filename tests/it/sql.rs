@@ -1,11 +1,12 @@
 //! SQL over topics, from the command line.
 
+use crate::support::runner::Ended;
 use crate::support::sql::{server_with_orders, sql_command};
 
 #[test]
 fn a_query_runs_on_the_command_line() {
     let server = server_with_orders();
-    let (out, err) = sql_command(
+    let Ended { stdout: out, stderr: err, .. } = sql_command(
         &server,
         &[
             "select value->>'city' city, count(*), sum(value->>'total') from orders group by 1 order by 2 desc, 1",
@@ -24,13 +25,14 @@ fn a_query_runs_on_the_command_line() {
         "1 value of 101 is not JSON: -> and ->> give null for it, and json_each no rows.\n"
     );
     let each = "select count(*) from orders o, json_each(o.value) each where each.key = 'city'";
-    assert_eq!(sql_command(&server, &["--output", "csv", each]).0, "count(*)\n100\n");
-    let (out, _) = sql_command(
+    assert_eq!(sql_command(&server, &["--output", "csv", each]).stdout, "count(*)\n100\n");
+    let out = sql_command(
         &server,
         &["--output", "json", "select headers->>'n' n, key from orders where value->>'total' = 7"],
-    );
+    )
+    .stdout;
     assert_eq!(out, "{\"n\":\"7\",\"key\":\"c2\"}\n");
-    let (out, err) = sql_command(
+    let Ended { stdout: out, stderr: err, .. } = sql_command(
         &server,
         &["--output", "csv", "select 1 a, 'x,y' b; select count(*) from order"],
     );
@@ -38,50 +40,53 @@ fn a_query_runs_on_the_command_line() {
     assert!(err.contains("near \"order\": syntax error"), "{err}");
     assert!(
         sql_command(&server, &["select * from oders"])
-            .1
+            .stderr
             .contains("there is no topic oders: did you mean orders?")
     );
     assert!(
         sql_command(&server, &["select o.city from orders o"])
-            .1
+            .stderr
             .contains("a field of a record's JSON is o.value->>'city'")
     );
-    let misspelt = sql_command(&server, &["select \"vaule\" from orders"]).1;
+    let misspelt = sql_command(&server, &["select \"vaule\" from orders"]).stderr;
     assert!(misspelt.ends_with("no such column: \"vaule\": did you mean value?\n"), "{misspelt}");
     assert!(
         sql_command(&server, &["select * from orders where timestamp > ago(5)"])
-            .1
+            .stderr
             .contains("ago('5 min')")
     );
-    assert!(sql_command(&server, &[" "]).1.contains("the query is missing"));
+    assert!(sql_command(&server, &[" "]).stderr.contains("the query is missing"));
     assert!(
         sql_command(&server, &["--chart", "select key, value from orders"])
-            .1
+            .stderr
             .contains("is not a number")
     );
     assert!(
         sql_command(&server, &["select * from big-orders"])
-            .1
+            .stderr
             .contains("put a name with dots or dashes in double quotes: \"big-orders\"")
     );
     assert!(
         sql_command(&server, &["select * from orders where timestamp > '2026-01-31'"])
-            .1
+            .stderr
             .contains("unixepoch(")
     );
 
     let insert = "insert into \"big-orders\" (key, value) select key, value from orders where value->>'total' >= 90";
-    assert!(sql_command(&server, &[insert]).1.contains("10 records written."));
+    assert!(sql_command(&server, &[insert]).stderr.contains("10 records written."));
     std::fs::write(
         server.folder().join("cities.csv"),
         "city,country\nBerlin,DE\nRome,IT\nBern,CH\n",
     )
     .expect("written");
     let join = "select country, count(*) n from \"big-orders\" b join 'cities.csv' c on c.city = b.value->>'city' group by 1 order by 1";
-    assert_eq!(sql_command(&server, &["--output", "csv", join]).0, "country,n\nCH,3\nDE,4\nIT,3\n");
+    assert_eq!(
+        sql_command(&server, &["--output", "csv", join]).stdout,
+        "country,n\nCH,3\nDE,4\nIT,3\n"
+    );
     assert!(
         sql_command(&server, &["--db", "orders.db", "create table kept as select * from orders"])
-            .1
+            .stderr
             .is_empty()
     );
     let kept = rusqlite::Connection::open(server.folder().join("orders.db"))
@@ -89,7 +94,7 @@ fn a_query_runs_on_the_command_line() {
     let count: i64 =
         kept.query_row("select count(*) from kept", [], |row| row.get(0)).expect("a table");
     assert_eq!(count, 101);
-    let (out, err) = sql_command(
+    let Ended { stdout: out, stderr: err, .. } = sql_command(
         &server,
         &[
             "--output",
@@ -98,7 +103,7 @@ fn a_query_runs_on_the_command_line() {
         ],
     );
     assert_eq!((out.as_str(), err.as_str()), ("sum(high_watermark)\n101\n", ""));
-    let (out, err) = sql_command(
+    let Ended { stdout: out, stderr: err, .. } = sql_command(
         &server,
         &[
             "--output",

@@ -2,7 +2,8 @@
 //! several processes.
 
 use crate::support::attached::{attach, attach_to, execute_ok, run_line, view_request};
-use crate::support::child_process::{ChildProcess, run_with_input};
+use crate::support::child_process::ChildProcess;
+use crate::support::runner::RunToEnd;
 use crate::support::{
     ServerProcess, client_command, eventually, free_ports, kafkarium_command, start_live_cluster,
 };
@@ -66,17 +67,6 @@ fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
     cluster.shut_down();
 }
 
-/// Runs kafkarium with these arguments and input. Returns its exit code and both outputs.
-fn run_binary(args: &[&str], lines: &str) -> (Option<i32>, String) {
-    let mut command = client_command();
-    command.args(args);
-    let output = run_with_input(&mut command, lines);
-    (
-        output.status.code(),
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
-    )
-}
-
 #[test]
 fn plain_mode_confirms_deleting_a_group_that_was_not_polled_yet() {
     let server = ServerProcess::start(&[]);
@@ -85,22 +75,27 @@ fn plain_mode_confirms_deleting_a_group_that_was_not_polled_yet() {
     server.ctl("consume orders --group billing --max 10");
     let servers = server.bootstrap();
     let operate = ["attach", "-b", &servers, "--operate", "--plain"];
-    let (code, output) = run_binary(&operate, "group delete billing\n");
+    let ended = client_command().args(operate).run_with_input("group delete billing\n");
+    let output = ended.printed();
     assert!(
         output.contains("Type billing to do it") && !output.contains("There is no group"),
         "{output}"
     );
-    assert_eq!(code, Some(1), "a script has to know that it was not done: {output}");
+    assert_eq!(ended.code, Some(1), "a script has to know that it was not done: {output}");
     assert!(server.ctl("group list").contains("billing"));
-    let (code, output) = run_binary(&operate, "group delete billing\nno\n");
-    assert!(code == Some(0) && output.contains("Left as it was."), "{output}");
-    let (code, output) = run_binary(&operate, "group delete billing\nbilling\n");
-    assert!(code == Some(0) && output.contains("billing is deleted"), "{output}");
+    let ended = client_command().args(operate).run_with_input("group delete billing\nno\n");
+    let output = ended.printed();
+    assert!(ended.code == Some(0) && output.contains("Left as it was."), "{output}");
+    let ended = client_command().args(operate).run_with_input("group delete billing\nbilling\n");
+    let output = ended.printed();
+    assert!(ended.code == Some(0) && output.contains("billing is deleted"), "{output}");
     // Scripts need no confirmation for another retention.
-    let (code, output) =
-        run_binary(&operate, "config alter topic orders --set retention.ms=60000\n");
+    let ended = client_command()
+        .args(operate)
+        .run_with_input("config alter topic orders --set retention.ms=60000\n");
+    let output = ended.printed();
     assert!(
-        code == Some(0)
+        ended.code == Some(0)
             && output.contains("records beyond it are deleted")
             && output.contains("1 setting changed"),
         "{output}"
@@ -139,8 +134,9 @@ fn reassignments_leave_no_throttle_config_behind() {
         &["spread", "--throttle", "50MB/s", "--batch", "1"],
         &["spread", "--throttle", "50MB/s"],
     ] {
-        let (code, output) = run_binary(&[args, &["-b", &servers]].concat(), "");
-        assert_eq!(code, Some(0), "{args:?}: {output}");
+        let ended = client_command().args([args, &["-b", &servers]].concat()).run_with_input("");
+        let output = ended.printed();
+        assert_eq!(ended.code, Some(0), "{args:?}: {output}");
         wait_for_configs(&before, &format!("no throttle after {args:?}: {output}"));
     }
 
@@ -154,13 +150,18 @@ fn reassignments_leave_no_throttle_config_behind() {
     for args in
         [&["topics", "list"][..], &["reassign", "list"], &["drain", "3", "--throttle", "50MB/s"]]
     {
-        let (code, output) = run_binary(&[args, &["-b", &servers]].concat(), "");
-        assert!(code == Some(0) && output.contains("topic orders: `reassign cancel`"), "{output}");
+        let ended = client_command().args([args, &["-b", &servers]].concat()).run_with_input("");
+        let output = ended.printed();
+        assert!(
+            ended.code == Some(0) && output.contains("topic orders: `reassign cancel`"),
+            "{output}"
+        );
         wait_for_configs(&throttled, &format!("the earlier throttles after {args:?}"));
     }
 
-    let (code, output) = run_binary(&["reassign", "cancel", "-b", &servers], "");
-    assert!(code == Some(0) && output.contains("they are removed"), "{output}");
+    let ended = client_command().args(["reassign", "cancel", "-b", &servers]).run_with_input("");
+    let output = ended.printed();
+    assert!(ended.code == Some(0) && output.contains("they are removed"), "{output}");
     wait_for_configs(&before, "no throttle after `reassign cancel`");
 }
 
@@ -187,7 +188,10 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     };
     let arrived = |topic: &str, count: usize| {
         eventually("every record in the copy", || {
-            let (_, output) = run_binary(&["consume", topic, "-b", &to, "--read-committed"], "");
+            let output = client_command()
+                .args(["consume", topic, "-b", &to, "--read-committed"])
+                .run_with_input("")
+                .printed();
             (output.lines().filter(|line| line.starts_with("record")).count() == count)
                 .then_some(())
         });
@@ -195,7 +199,10 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     let write = |count: usize| {
         for topic in topics {
             let lines: String = (0..count).map(|number| format!("record {number}\n")).collect();
-            assert_eq!(run_binary(&["produce", topic, "-b", &from], &lines).0, Some(0));
+            assert_eq!(
+                client_command().args(["produce", topic, "-b", &from]).run_with_input(lines).code,
+                Some(0)
+            );
         }
     };
     write(50);
@@ -204,16 +211,20 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     write(50);
     topics.iter().for_each(|topic| arrived(topic, 100));
     assert!(copies.iter_mut().all(|copy| copy.exit_status().is_none()), "both go on");
-    let (code, output) = run_binary(&["copy", &from, &to, "--topics", "orders"], "");
+    let ended =
+        client_command().args(["copy", &from, &to, "--topics", "orders"]).run_with_input("");
+    let output = ended.printed();
     assert!(
-        code == Some(1) && output.contains("another process runs the same copy on orders"),
-        "{code:?} {output}"
+        ended.code == Some(1) && output.contains("another process runs the same copy on orders"),
+        "{ended:?}"
     );
     // After the kill it sends no heartbeats.
     copies[0].kill().expect("it runs");
     write(50);
-    let (code, output) = run_binary(&["copy", &from, &to, "--topics", "orders"], "");
-    assert!(code == Some(0) && output.contains("150"), "{code:?} {output}");
+    let ended =
+        client_command().args(["copy", &from, &to, "--topics", "orders"]).run_with_input("");
+    let output = ended.printed();
+    assert!(ended.code == Some(0) && output.contains("150"), "{ended:?}");
     topics.iter().for_each(|topic| arrived(topic, 150));
 }
 

@@ -2,6 +2,7 @@
 
 use crate::support::attached::{attach_to, view_request};
 use crate::support::cli::run_with_stdin;
+use crate::support::runner::Ended;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command, program_path};
 use kafkarium_attached::{AttachedBackend, AttachedCluster, ChangePermission};
@@ -133,9 +134,8 @@ fn execute(cluster: &AttachedCluster, line: &str) -> Result<String, String> {
     }
 }
 
-/// Plays commands as a script with `kafkarium play --attached`. Returns the exit code and the
-/// output.
-fn play(server: &ServerProcess, commands: &str, options: &[&str]) -> (Option<i32>, String) {
+/// Plays commands as a script with `kafkarium play --attached`.
+fn play(server: &ServerProcess, commands: &str, options: &[&str]) -> Ended {
     fs::write(server.folder().join("demo.md"), format!("```kafkarium\n{commands}\n```\n"))
         .expect("written");
     let servers = server.bootstrap();
@@ -191,21 +191,23 @@ fn a_script_is_refused_before_its_first_command_unless_it_may_operate() {
     server.ctl("topic create orders");
     let script = "topic create mine\nproduce orders --value x";
 
-    let (code, text) = play(&server, script, &[]);
-    assert_ne!(code, Some(0), "{text}");
+    let ended = play(&server, script, &[]);
+    let text = ended.printed();
+    assert_ne!(ended.code, Some(0), "{text}");
     assert_contains(
         &text,
         "has not created the topic orders, so changing it needs `play --operate`",
     );
     assert_eq!(
-        play(&server, script, &["--check"]).0,
+        play(&server, script, &["--check"]).code,
         Some(1),
         "a script that is not checked does not pass"
     );
     assert!(!server.events().contains("mine"), "{}", server.events());
 
-    let (code, text) = play(&server, script, &["--operate"]);
-    assert_eq!(code, Some(0), "{text}");
+    let ended = play(&server, script, &["--operate"]);
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
     assert_contains(&text, "not reverted:\n  produce orders");
     assert_contains(&text, "The clean-up has removed the topic mine.");
     assert_contains(&server.ctl("consume orders"), "x");
@@ -217,9 +219,10 @@ fn the_clean_up_names_and_removes_what_was_created_also_by_the_way() {
     server.ctl("topic create orders");
     server.ctl("produce orders --count 5");
 
-    let (code, text) =
+    let ended =
         play(&server, "produce implicit --value x\nconsume orders --group readers --max 2", &[]);
-    assert_eq!(code, Some(0), "{text}");
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
     assert_contains(&text, "The clean-up has removed the group readers, the topic implicit.");
     assert!(
         !server.ctl("group list").contains("readers")
@@ -231,9 +234,10 @@ fn the_clean_up_names_and_removes_what_was_created_also_by_the_way() {
 #[test]
 fn the_settings_of_a_topic_are_deleted_before_it_because_kafka_can_keep_them() {
     let server = ServerProcess::start(&[]);
-    let (code, text) = play(&server, "topic create t --set retention.ms=3000", &[]);
+    let ended = play(&server, "topic create t --set retention.ms=3000", &[]);
+    let text = ended.printed();
 
-    assert_eq!(code, Some(0), "{text}");
+    assert_eq!(ended.code, Some(0), "{text}");
     assert_contains(&server.ctl("requests"), "IncrementalAlterConfigs");
 }
 
@@ -295,8 +299,9 @@ fn a_lesson_knows_the_log_ends_of_a_dead_broker_in_a_large_cluster() {
 
     let script = "topic create t --assignment 1:2\ntopic create u --assignment 1:2\nproduce t --value x\n\
                   produce u --value x\nkill 2\nexpect log-end t-0 on 2 = 1\nexpect log-end u-0 on 2 = 1";
-    let (code, text) = play(&server, script, &["--check", "--node-command", &node_command]);
-    assert_eq!(code, Some(0), "{text}");
+    let ended = play(&server, script, &["--check", "--node-command", &node_command]);
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
 }
 
 #[test]

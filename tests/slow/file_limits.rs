@@ -2,6 +2,7 @@
 //! program.
 
 use crate::support::kafkarium_command;
+use crate::support::runner::{Ended, RunToEnd};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -76,9 +77,8 @@ fn no_code_reads_a_whole_file_without_a_limit() {
 fn assert_refused(home: &Path, line: &str, name: &str, limit_mib: u32) {
     let mut command = kafkarium_command(home);
     command.args(line.split(' ')).stdin(Stdio::from(File::open("/dev/zero").expect("a device")));
-    let output = command.output().expect("it starts");
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code().is_some_and(|code| code != 0), "{line}: {}", output.status);
+    let Ended { code, stderr: error, .. } = command.run_to_end();
+    assert!(code.is_some_and(|code| code != 0), "{line}: {code:?}");
     for part in [name, "it is too large: ", &format!("has at most {limit_mib} MiB")] {
         assert!(error.contains(part), "{line}: {error}");
     }

@@ -7,6 +7,7 @@
 
 use crate::support::attached::attach_to;
 use crate::support::cli::home;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{
     ServerProcess, eventually, has_full_sweeps, kafkarium_command, sample, start_live_cluster,
 };
@@ -342,14 +343,6 @@ fn shell_command(home: &Path, before: &str, line: &str, option: &str) -> process
     command
 }
 
-/// The exit code, the output and the messages of a program.
-fn finish(command: &mut process::Command) -> (u8, String, String) {
-    let output = command.output().expect("it starts");
-    let exit_code = output.status.code().and_then(|code| code.try_into().ok());
-    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
-    (exit_code.expect("no signal"), text(output.stdout), text(output.stderr))
-}
-
 /// Answers like a cluster with a broker on port 1, and refuses any other line by repeating it.
 fn echo_commands(listener: &UnixListener) {
     for stream in listener.incoming().flatten() {
@@ -391,9 +384,10 @@ fn faults_and_background_clients_reach_the_host_unchanged() {
 
         for (before, option) in ways {
             let mut shell = shell_command(home.path(), before, line, option);
-            let (exit_code, _, message) = finish(shell.env("KAFKARIUM_SOCKET", "control"));
+            let Ended { code, stderr: message, .. } =
+                shell.env("KAFKARIUM_SOCKET", "control").run_to_end();
             let received = message.lines().last().and_then(|last| last.strip_prefix("kafkarium: "));
-            assert_eq!(exit_code, Reply::TIMED_OUT, "{before} {line} {option}: {message}");
+            assert_eq!(code, Some(Reply::TIMED_OUT.into()), "{before} {line} {option}: {message}");
             assert_eq!(received.map(command_of), Some(command_of(line)), "{before} {option}");
         }
     }
@@ -476,9 +470,8 @@ impl Subject {
                     _ => format!("--socket={}", server.folder().join("control").display()),
                 };
                 let before = if *way == Way::Ctl { "ctl" } else { "" };
-                let (exit_code, output, message) =
-                    finish(&mut shell_command(home().path(), before, line, &option));
-                return (exit_code, output + &message);
+                let ended = shell_command(home().path(), before, line, &option).run_to_end();
+                return (ended.exit_code(), ended.printed());
             }
         };
         (reply.exit_code, reply.text)

@@ -3,6 +3,7 @@
 //! grammar.
 
 use crate::support::child_process::ChildProcess;
+use crate::support::runner::RunToEnd;
 use crate::support::{eventually, isolated_command, program_path, sample};
 use kafkarium_command::limits::{LIMITS, SIMULATED_TIME, STEPS};
 use std::fs;
@@ -82,9 +83,7 @@ fn a_live_cluster_answers_after_each_largest_value() {
     );
     eventually("the cluster is ready", || home.path().join("ready").exists().then_some(()));
     let ctl = |line: &str| {
-        let output =
-            capped(home.path()).args(["ctl", "--socket", "control"]).args(line.split(' ')).output();
-        output.expect("it runs")
+        capped(home.path()).args(["ctl", "--socket", "control"]).args(line.split(' ')).run_to_end()
     };
     for line in [
         TOPIC,
@@ -94,7 +93,7 @@ fn a_live_cluster_answers_after_each_largest_value() {
         "produce orders --within 60s",
     ] {
         assert_eq!(
-            ctl(line.trim_start_matches("! ")).status.success(),
+            ctl(line.trim_start_matches("! ")).is_success(),
             !line.starts_with('!'),
             "{line}"
         );
@@ -109,11 +108,7 @@ fn a_live_cluster_answers_after_each_largest_value() {
         ctl(line);
         for line_after in ["produce stop", "heal", "topic describe orders"] {
             let output = ctl(line_after);
-            assert!(
-                output.status.success(),
-                "{line_after} after {line}: {}",
-                String::from_utf8_lossy(&output.stderr)
-            );
+            assert!(output.is_success(), "{line_after} after {line}: {}", output.stderr);
         }
     }
 }
@@ -124,11 +119,10 @@ fn a_lesson_ends_with_a_result_or_a_refusal_for_each_largest_value() {
     let play = |lines: &str| {
         fs::write(home.path().join("talk.md"), format!("```kafkarium\n{TOPIC}\n{lines}\n```\n"))
             .expect("written");
-        let output =
-            capped(home.path()).args(["play", "--check", "talk.md"]).output().expect("it runs");
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let output = capped(home.path()).args(["play", "--check", "talk.md"]).run_to_end();
+        let text = output.printed();
         assert!(
-            output.status.code().is_some_and(|code| code <= 2) && !text.contains("panick"),
+            output.code.is_some_and(|code| code <= 2) && !text.contains("panick"),
             "{lines}: {text}"
         );
         text

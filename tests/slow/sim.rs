@@ -40,7 +40,7 @@ fn the_same_seed_gives_the_same_trace() {
 fn the_summary_has_a_line_for_each_failed_seed_above_their_list() {
     let home = tempfile::tempdir().expect("a folder");
     let args = ["sim", "--seed", "1", "--seeds", "2", "--mutant", "ack-before-isr"];
-    let (_, output, _) = cli::run(home.path(), &args);
+    let output = cli::run(home.path(), &args).stdout;
 
     let lines: Vec<&str> = output.lines().collect();
     let [.., first, second, list] = lines[..] else { panic!("{output}") };

@@ -2,6 +2,7 @@
 //! itself die.
 
 use crate::support::child_process::ChildProcess;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::sql::{produce, server_with_orders, sql_command};
 use crate::support::{ServerProcess, env_number, eventually, kafkarium_command, sweep_size};
 use kafkarium_net::config::ConnectionConfig;
@@ -292,7 +293,7 @@ fn cluster_events_are_a_table() {
     let of_orders = "select distinct kind, partition from kafkarium_facts where topic = 'orders' \
         and kind in ('isr_shrunk', 'topic_changed') and timestamp > ago('5 min') order by 1, 2";
     let output = eventually("every partition has lost a copy", || {
-        let (output, err) = facts(of_orders);
+        let Ended { stdout: output, stderr: err, .. } = facts(of_orders);
         assert_eq!(err, "");
         (output.lines().count() == 5).then_some(output)
     });
@@ -301,7 +302,7 @@ fn cluster_events_are_a_table() {
         "kind,partition\nisr_shrunk,0\nisr_shrunk,1\nisr_shrunk,2\ntopic_changed,\n"
     );
     assert_eq!(
-        facts("select text from kafkarium_facts where kind = 'broker_died' and broker = 2").0,
+        facts("select text from kafkarium_facts where kind = 'broker_died' and broker = 2").stdout,
         "text\nkill −9 broker 2\n"
     );
     server.ctl("start 2");
@@ -310,20 +311,19 @@ fn cluster_events_are_a_table() {
     server.ctl("topic create payments --partitions 1 --replicas 3");
     server.ctl("kill 3");
     let isr = "select count(*) n from kafkarium_partitions where topic = 'payments' and isr not like '%3%'";
-    eventually("payments has lost a copy", || (facts(isr).0 == "n\n1\n").then_some(()));
+    eventually("payments has lost a copy", || (facts(isr).stdout == "n\n1\n").then_some(()));
     server.ctl("start 3");
     let of_payments =
         "select count(*) n from kafkarium_facts where topic = 'payments' and kind = 'isr_shrunk'";
-    assert_eq!(facts(of_payments).0, "n\n1\n");
+    assert_eq!(facts(of_payments).stdout, "n\n1\n");
     // Another user on this machine, without a cluster.
     let home = tempfile::tempdir().expect("a folder");
     let mut other = kafkarium_command(home.path());
     let other = other
         .args(["sql", "-b", &server.bootstrap(), "select * from kafkarium_facts"])
-        .output()
-        .expect("it starts");
-    assert!(!other.status.success());
-    let reason = String::from_utf8_lossy(&other.stderr);
+        .run_to_end();
+    assert!(!other.is_success());
+    let reason = &other.stderr;
     assert!(reason.contains("only a cluster that kafkarium hosts reports its history"), "{reason}");
 }
 

@@ -320,7 +320,7 @@ fn quick_tests_wait_for_a_program_with_a_limit() {
         .filter(|(_, text)| text.contains(".output()") || text.contains(".wait_with_output()"))
         .map(|(path, _)| path.display().to_string())
         .collect();
-    assert_none("tests that need `output_in_time`", &found);
+    assert_none("tests that need `run_to_end`", &found);
 }
 
 #[test]

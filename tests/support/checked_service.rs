@@ -1,8 +1,9 @@
 //! A service in librdkafka for `kafkarium check`, which is the test program itself.
 //! `tests/services` has the other clients.
 
-use super::child_process::{EXIT_TIMEOUT, OutputInTime};
+use super::child_process::EXIT_TIMEOUT;
 use super::kafkarium_command;
+use super::runner::{Ended, RunToEnd};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::Headers;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -71,15 +72,11 @@ pub fn check(home: &Path, options: &str) -> Command {
     command
 }
 
-/// The exit code and the report for a variant of the service. The service is the calling test in a
-/// process of its own, so that test has to begin with [`run_service_if_started`].
-pub fn check_service(home: &Path, variant: &str, options: &str) -> (Option<i32>, String) {
+/// Checks a variant of the service. The service is the calling test in a process of its own, so
+/// that test has to begin with [`run_service_if_started`].
+pub fn check_service(home: &Path, variant: &str, options: &str) -> Ended {
     let test = std::thread::current().name().expect("a test's thread has its name").to_owned();
     let mut command = check(home, options);
     command.env(VARIANT, variant).arg(std::env::current_exe().expect("this program"));
-    let output = command.args(["--exact", &test]).output_in_time().expect("it runs");
-    (
-        output.status.code(),
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
-    )
+    command.args(["--exact", &test]).run_to_end()
 }

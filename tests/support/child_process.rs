@@ -4,7 +4,7 @@
 //! Invariant: no process outlives its value, also when a test fails.
 
 use rustix::process::{Pid, Signal, kill_process};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::ops::{Deref, DerefMut};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::thread;
@@ -126,19 +126,6 @@ pub(crate) fn join_in_time<T>(thread: thread::JoinHandle<T>) -> T {
         thread::sleep(Duration::from_millis(1));
     }
     thread.join().expect("no panic")
-}
-
-/// Runs a command to its end, with `input` in a pipe as its standard input.
-#[track_caller]
-pub(crate) fn run_with_input(command: &mut Command, input: impl Into<Vec<u8>>) -> Output {
-    let mut child = ChildProcess::spawn(
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()),
-    );
-    let mut stdin = child.stdin.take().expect("a pipe");
-    let input = input.into();
-    // The write may fail: a process that rejects its options does not read.
-    thread::spawn(move || stdin.write_all(&input));
-    child.wait_output()
 }
 
 /// Reads a pipe to its end.

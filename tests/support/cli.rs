@@ -1,10 +1,9 @@
-//! Runs the program to its end, and returns its exit code and output.
+//! Runs the program in a home folder of its own.
 
-use super::child_process::OutputInTime;
 use super::kafkarium_command;
-use kafkarium::cli::exit::ExitStatus;
+use super::runner::{Ended, RunToEnd, input_file};
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Command;
 
 /// The program without the user's environment.
 pub fn kafkarium(home: &Path) -> Command {
@@ -13,27 +12,17 @@ pub fn kafkarium(home: &Path) -> Command {
     command
 }
 
-pub fn run(home: &Path, args: &[&str]) -> (ExitStatus, String, String) {
-    let Output { status, stdout, stderr } =
-        kafkarium(home).args(args).output_in_time().expect("it starts");
-    let code = status.code().unwrap_or_else(|| panic!("{args:?} was ended by a signal"));
-    let exit = ExitStatus::from_code(u8::try_from(code).expect("an exit code has 8 bits"));
-    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
-    (exit, text(stdout), text(stderr))
+/// Runs [`kafkarium`] without input. No signal may end it.
+#[track_caller]
+pub fn run(home: &Path, args: &[&str]) -> Ended {
+    kafkarium(home).args(args).run_to_end().assert_exited()
 }
 
 pub fn home() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary folder")
 }
 
-/// Runs the program with this input. Returns its exit code, and its output and errors.
-pub fn run_with_stdin(home: &Path, args: &[&str], input: &str) -> (Option<i32>, String) {
-    let file = home.join("input");
-    std::fs::write(&file, input).expect("a file");
-    let stdin = std::fs::File::open(file).expect("the file");
-    let output = kafkarium_command(home).args(args).stdin(stdin).output_in_time().expect("it runs");
-    (
-        output.status.code(),
-        String::from_utf8([output.stdout, output.stderr].concat()).expect("text"),
-    )
+/// Runs the program with this input, which it reads from the file `input` in `home`.
+pub fn run_with_stdin(home: &Path, args: &[&str], input: &str) -> Ended {
+    kafkarium_command(home).args(args).stdin(input_file(home, input)).run_to_end()
 }

@@ -19,17 +19,19 @@ pub mod kafka_clients;
 pub mod live;
 pub mod metadata;
 pub mod projects;
+pub mod runner;
 pub mod secure;
 pub mod sql;
 pub mod terminal;
 
-use child_process::{ChildProcess, OutputInTime};
+use child_process::ChildProcess;
 use kafkarium::kit::{Builder, Cluster};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_config::data_dir::{DataDir, DataDirError};
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, TOLERANT_TIMEOUTS_MS};
 use kafkarium_live::LiveCluster;
 use kafkarium_storage::files::{self, DirectoryWatchGuard, DiskSpace};
+use runner::RunToEnd;
 use rustix::process::Signal;
 use std::error::Error;
 use std::fs::{self, File};
@@ -279,14 +281,8 @@ impl ServerProcess {
         let args = line.split_whitespace();
         let socket = self.folder.join("control");
         let mut command = kafkarium_command(&self.folder);
-        let output = command
-            .args(["ctl", "--socket"])
-            .arg(socket)
-            .args(args)
-            .output_in_time()
-            .expect("it starts");
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-        if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
+        command.args(["ctl", "--socket"]).arg(socket).args(args);
+        command.run_to_end().trimmed().into_result()
     }
 
     /// Kills the program with SIGKILL.

@@ -1,6 +1,6 @@
 //! Writes and runs compose projects.
 
-use super::child_process::run_with_input;
+use super::runner::{Ended, RunToEnd};
 use super::{free_ports, kafkarium_command, tolerant_flags};
 use std::fs;
 use std::path::Path;
@@ -16,20 +16,17 @@ pub fn write_project(home: &Path, name: &str, variable: &str) {
     fs::write(home.join(name).join("compose.yaml"), file).expect("written");
 }
 
-/// Returns the exit code of a command, and all that it prints.
-pub fn run(home: &Path, line: &str, input: &str) -> (i32, String) {
-    let output = run_with_input(kafkarium_command(home).args(line.split(' ')), input);
-    (
-        output.status.code().expect("it exits"),
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into(),
-    )
+/// Runs a command line with input in a pipe. No signal may end it.
+pub fn run(home: &Path, line: &str, input: &str) -> Ended {
+    kafkarium_command(home).args(line.split(' ')).run_with_input(input).assert_exited()
 }
 
 /// Starts a project without `--data`, and types commands into its console.
 pub fn run_project(home: &Path, project: &str, commands: &str) -> String {
     let flags = tolerant_flags().collect::<Vec<_>>().join(" ");
-    let (code, printed) =
+    let ended =
         run(home, &format!("up --plain --compose {project} {flags}"), &format!("{commands}\n"));
-    assert_eq!(code, 0, "{printed}");
+    let printed = ended.printed();
+    assert_eq!(ended.exit_code(), 0, "{printed}");
     printed
 }

@@ -1,27 +1,23 @@
 //! A cluster with orders, and `kafkarium sql` on it.
 
-use super::child_process::{OutputInTime, run_with_input};
+use super::runner::{Ended, RunToEnd};
 use super::{ServerProcess, kafkarium_command};
 use serde_json::json;
 
-/// The output and messages of the program for a query.
-pub fn sql_command(server: &ServerProcess, args: &[&str]) -> (String, String) {
-    let mut command = kafkarium_command(server.folder());
-    let output = command
+/// Runs `kafkarium sql` on the server.
+pub fn sql_command(server: &ServerProcess, args: &[&str]) -> Ended {
+    kafkarium_command(server.folder())
         .args(["sql", "-b", &server.bootstrap()])
         .args(args)
-        .output_in_time()
-        .expect("it starts");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    (text(&output.stdout), text(&output.stderr))
+        .run_to_end()
 }
 
 /// Writes lines as `produce` takes them.
 pub fn produce(server: &ServerProcess, topic: &str, lines: &[String]) {
     let mut command = kafkarium_command(server.folder());
     command.args(["produce", topic, "--format", "json", "-b", &server.bootstrap()]);
-    let output = run_with_input(&mut command, lines.join("\n"));
-    assert!(output.status.success(), "{output:?}");
+    let output = command.run_with_input(lines.join("\n"));
+    assert!(output.is_success(), "{output:?}");
 }
 
 /// A cluster with 100 orders in JSON and a record that is none.

@@ -1,8 +1,9 @@
 //! The environment of the program: closed pipes and terminals, addresses of the other IP version,
 //! secrets of other users.
 
-use crate::support::child_process::{ChildProcess, OutputInTime};
+use crate::support::child_process::ChildProcess;
 use crate::support::cli::{home, kafkarium, run};
+use crate::support::runner::RunToEnd;
 use crate::support::{
     ServerProcess, eventually, free_ports, isolated_command, program_path, tolerant_flags,
 };
@@ -38,9 +39,9 @@ fn an_unread_pipe_does_not_block_shutdown() {
     command.args(SERVE_ARGS).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut served = start_serve(command, home.path());
     // Several facts a partition: more than a pipe holds.
-    let (exit, _, stderr) =
+    let ended =
         run(home.path(), &["ctl", "--socket", "s", "topic", "create", "t", "--partitions", "400"]);
-    assert_eq!(exit, ExitStatus::Done, "{stderr}");
+    assert_eq!(ended.exit_status(), ExitStatus::Done, "{ended:?}");
     served.signal(Signal::TERM);
     assert_eq!(served.wait_exit().code(), Some(0));
 }
@@ -58,7 +59,7 @@ fn under_nohup_it_outlives_its_terminal() {
     let mut served = start_serve(command, home.path());
     served.signal(Signal::HUP);
     assert_eq!(
-        run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0,
+        run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).exit_status(),
         ExitStatus::Done
     );
     served.signal(Signal::INT);
@@ -78,7 +79,7 @@ fn end_with_stdin_exits_when_stdin_closes() {
     let mut input = served.stdin.take().expect("a pipe");
     input.write_all(b"quit\n").expect("it is read");
     assert_eq!(
-        run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0,
+        run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).exit_status(),
         ExitStatus::Done
     );
     drop(input);
@@ -98,9 +99,9 @@ fn a_cluster_on_ipv6_is_found_with_brackets_and_without() {
 
     // Many containers have no IPv6. There the start has to fail, and name the address.
     if TcpListener::bind("[::1]:0").is_err() {
-        let output = command.output_in_time().expect("it starts");
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success() && stderr.contains(&format!("[::1]:{first}")), "{stderr}");
+        let output = command.run_to_end();
+        let stderr = &output.stderr;
+        assert!(!output.is_success() && stderr.contains(&format!("[::1]:{first}")), "{stderr}");
         return;
     }
 
@@ -108,8 +109,8 @@ fn a_cluster_on_ipv6_is_found_with_brackets_and_without() {
     let output = std::fs::read_to_string(home.path().join("ready")).expect("there");
     assert!(output.starts_with(&format!("[::1]:{first},[::1]:")), "{output}");
     for servers in [format!("[::1]:{first}"), format!("::1:{first}"), output.trim().to_owned()] {
-        let (exit, _, stderr) = run(home.path(), &["produce", "t", "--value", "x", "-b", &servers]);
-        assert_eq!(exit, ExitStatus::Done, "{servers}: {stderr}");
+        let ended = run(home.path(), &["produce", "t", "--value", "x", "-b", &servers]);
+        assert_eq!(ended.exit_status(), ExitStatus::Done, "{servers}: {ended:?}");
     }
 }
 

@@ -5,8 +5,9 @@ mod target_cluster;
 mod teaching;
 mod text;
 
-use crate::support::child_process::{ChildProcess, OutputInTime, join_in_time, run_with_input};
+use crate::support::child_process::{ChildProcess, join_in_time};
 use crate::support::cli::{home, kafkarium, run};
+use crate::support::runner::{Ended, RunToEnd};
 use kafkarium::cli::exit::ExitStatus;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_command::{Command as Line, Reply};
@@ -47,20 +48,20 @@ impl ClusterApi for OneBroker {
 #[test]
 fn help_names_the_verbs_and_the_exit_codes() {
     let home = home();
-    let (exit, out, err) = run(home.path(), &["--help"]);
-    assert_eq!((exit, err.as_str()), (ExitStatus::Done, ""));
-    insta::assert_snapshot!("help", out);
-    let (_, out, _) = run(home.path(), &["ctl", "link", "cut", "--help"]);
+    let ended = run(home.path(), &["--help"]);
+    assert_eq!((ended.exit_status(), ended.stderr.as_str()), (ExitStatus::Done, ""));
+    insta::assert_snapshot!("help", ended.stdout);
+    let out = run(home.path(), &["ctl", "link", "cut", "--help"]).stdout;
     insta::assert_snapshot!("help_link_cut", out);
 }
 
 #[test]
 fn version_lists_the_embedded_libraries() {
     let home = home();
-    let (exit, out, _) = run(home.path(), &["--version"]);
-    assert_eq!(exit, ExitStatus::Done);
+    let ended = run(home.path(), &["--version"]);
+    assert_eq!(ended.exit_status(), ExitStatus::Done);
     for part in ["kafkarium 0.1.0", "kafka-protocol 0.18.0", "redb 4.6.0", "Apache Kafka 4"] {
-        assert!(out.contains(part), "{out}");
+        assert!(ended.stdout.contains(part), "{ended:?}");
     }
 }
 
@@ -68,14 +69,21 @@ fn version_lists_the_embedded_libraries() {
 fn completions_and_manual_are_written_to_standard_output() {
     let home = home();
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
-        let (exit, out, err) = run(home.path(), &["completions", shell]);
-        let has_commands = out.contains("powerloss") || out.contains(&format!("{shell} --line"));
-        assert!(exit == ExitStatus::Done && has_commands && err.is_empty(), "{shell}");
+        let ended = run(home.path(), &["completions", shell]);
+        let has_commands =
+            ended.stdout.contains("powerloss") || ended.stdout.contains(&format!("{shell} --line"));
+        assert!(
+            ended.exit_status() == ExitStatus::Done && has_commands && ended.stderr.is_empty(),
+            "{shell}"
+        );
     }
-    let (exit, out, _) = run(home.path(), &["man"]);
-    assert!(exit == ExitStatus::Done && out.contains(".SH \"COMMAND LANGUAGE\""));
+    let ended = run(home.path(), &["man"]);
+    assert!(
+        ended.exit_status() == ExitStatus::Done
+            && ended.stdout.contains(".SH \"COMMAND LANGUAGE\"")
+    );
     let pages = home.path().join("pages");
-    let (exit, ..) = run(home.path(), &["man", "--dir", &pages.to_string_lossy()]);
+    let exit = run(home.path(), &["man", "--dir", &pages.to_string_lossy()]).exit_status();
     assert!(
         exit == ExitStatus::Done
             && pages.join("kafkarium.1").is_file()
@@ -86,12 +94,12 @@ fn completions_and_manual_are_written_to_standard_output() {
 #[test]
 fn the_command_reference_is_up_to_date() {
     let home = home();
-    let (exit, page, _) = run(home.path(), &["man", "--markdown"]);
+    let ended = run(home.path(), &["man", "--markdown"]);
     let committed =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/commands.md"))
             .expect("the page");
     assert!(
-        exit == ExitStatus::Done && page == committed,
+        ended.exit_status() == ExitStatus::Done && ended.stdout == committed,
         "`cargo run -- man --markdown > docs/reference/commands.md` writes it anew"
     );
 }
@@ -100,11 +108,10 @@ fn the_command_reference_is_up_to_date() {
 fn the_manual_is_dated_by_source_date_epoch() {
     let home = home();
     let dated = |args: &[&str]| {
-        kafkarium(home.path()).args(args).env("SOURCE_DATE_EPOCH", "1604188800").output_in_time()
+        kafkarium(home.path()).args(args).env("SOURCE_DATE_EPOCH", "1604188800").run_to_end()
     };
-    let page = dated(&["man"]).expect("it starts").stdout;
-    assert!(String::from_utf8_lossy(&page).contains(".TH kafkarium 1 2020-11-01 \"kafkarium "));
-    assert!(dated(&["man", "--dir", "pages"]).expect("it starts").status.success());
+    assert!(dated(&["man"]).stdout.contains(".TH kafkarium 1 2020-11-01 \"kafkarium "));
+    assert!(dated(&["man", "--dir", "pages"]).is_success());
     let page =
         std::fs::read_to_string(home.path().join("pages/kafkarium-ctl-kill.1")).expect("a page");
     assert!(page.contains("1 2020-11-01 "), "{page}");
@@ -122,10 +129,9 @@ fn invalid_settings_are_rejected() {
     for (args, reason) in
         [(&given[..2], "broker.heartbeat.interval.ms"), (&given[2..], "no.such.setting")]
     {
-        let (exit, _, output) =
-            run(home.path(), &[&["serve", "--port", "0", "--ephemeral"], args].concat());
-        assert_eq!(exit, ExitStatus::Usage, "{output}");
-        assert!(output.contains(reason), "{output}");
+        let ended = run(home.path(), &[&["serve", "--port", "0", "--ephemeral"], args].concat());
+        assert_eq!(ended.exit_status(), ExitStatus::Usage, "{ended:?}");
+        assert!(ended.stderr.contains(reason), "{ended:?}");
     }
 }
 
@@ -136,7 +142,11 @@ fn ctl_exits_with_the_result_of_the_command() {
         ControlSocketServer::bind(&home.path().join("s"), Arc::new(OneBroker)).expect("bound");
     let socket = server.path().to_string_lossy().into_owned();
     let ctl = |args: &[&str]| run(home.path(), &[&["ctl", "--socket", &socket], args].concat());
-    let output = |exit, out: &str, err: &str| (exit, out.to_owned(), err.to_owned());
+    let output = |exit: ExitStatus, out: &str, err: &str| Ended {
+        code: Some(exit.code().into()),
+        stdout: out.to_owned(),
+        stderr: err.to_owned(),
+    };
     assert_eq!(ctl(&["kill", "2"]), output(ExitStatus::Done, "Broker 2 is dead.\n", ""));
     assert_eq!(
         ctl(&["kill", "3"]),
@@ -152,41 +162,53 @@ fn ctl_exits_with_the_result_of_the_command() {
     );
     let nearest = "kafkarium: no such command `topic creat`: did you mean `topic create`?\n";
     assert_eq!(ctl(&["topic", "creat", "x"]), output(ExitStatus::Usage, "", nearest));
-    let (exit, out, err) = ctl(&["kill", "2", "--output", "json"]);
-    let response: Value = serde_json::from_str(&out).expect("JSON");
-    assert_eq!((exit, err.as_str()), (ExitStatus::Done, ""));
+    let ended = ctl(&["kill", "2", "--output", "json"]);
+    let response: Value = serde_json::from_str(&ended.stdout).expect("JSON");
+    assert_eq!((ended.exit_status(), ended.stderr.as_str()), (ExitStatus::Done, ""));
     assert_eq!(
         response,
         json!({"ok": true, "text": "Broker 2 is dead.", "data": {"brokers": [2]}, "exit_code": 0})
     );
-    let (exit, out, err) = ctl(&["--output", "json", "kill", "3"]);
+    let ended = ctl(&["--output", "json", "kill", "3"]);
     assert!(
-        exit == ExitStatus::Failed && err.is_empty() && out.contains("\"ok\":false"),
-        "{out} {err}"
+        ended.exit_status() == ExitStatus::Failed
+            && ended.stderr.is_empty()
+            && ended.stdout.contains("\"ok\":false"),
+        "{ended:?}"
     );
 }
 
 #[test]
 fn ctl_finds_the_only_running_cluster() {
     let home = home();
-    let (exit, _, err) = run(home.path(), &["ctl", "heal"]);
-    assert!(exit == ExitStatus::Unreachable && err.contains("no kafkarium runs"), "{err}");
+    let ended = run(home.path(), &["ctl", "heal"]);
+    assert!(
+        ended.exit_status() == ExitStatus::Unreachable
+            && ended.stderr.contains("no kafkarium runs"),
+        "{ended:?}"
+    );
     let default = home.path().join(".local/share/kafkarium");
     let mut held = DataDir::open(&DataDirLocation::Folder(default)).expect("free");
     let server =
         ControlSocketServer::bind(&held.default_socket_path(), Arc::new(OneBroker)).expect("bound");
     held.record_lock_owner(Some(server.path().to_owned())).expect("told");
-    assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, ExitStatus::Done);
+    assert_eq!(run(home.path(), &["ctl", "kill", "2"]).exit_status(), ExitStatus::Done);
     let other = DataDir::open(&DataDirLocation::Folder(home.path().join("run/kafkarium/1-a")))
         .expect("free");
-    let (exit, _, err) = run(home.path(), &["ctl", "kill", "2"]);
-    assert!(exit == ExitStatus::Usage && err.contains("several kafkariums run"), "{err}");
+    let ended = run(home.path(), &["ctl", "kill", "2"]);
+    assert!(
+        ended.exit_status() == ExitStatus::Usage && ended.stderr.contains("several kafkariums run"),
+        "{ended:?}"
+    );
     let folder = held.folder().to_string_lossy().into_owned();
-    assert_eq!(run(home.path(), &["ctl", "--data", &folder, "kill", "2"]).0, ExitStatus::Done);
+    assert_eq!(
+        run(home.path(), &["ctl", "--data", &folder, "kill", "2"]).exit_status(),
+        ExitStatus::Done
+    );
     // Only root can change a file's owner, and see other users' processes.
     if std::os::unix::fs::chown(other.folder().join("lock"), Some(4_711), None).is_ok() {
         assert_eq!(
-            run(home.path(), &["ctl", "kill", "2"]).0,
+            run(home.path(), &["ctl", "kill", "2"]).exit_status(),
             ExitStatus::Done,
             "another user's is not in question"
         );
@@ -199,19 +221,20 @@ fn data_in_use_are_left_alone() {
     let home = home();
     let folder = home.path().join("d");
     let args = |verb| ["data", verb, "--yes", "--data", "d"];
-    let (exit, _, err) = run(home.path(), &args("reset"));
-    assert!(exit == ExitStatus::NoInput && !folder.exists(), "{err}");
+    let ended = run(home.path(), &args("reset"));
+    assert!(ended.exit_status() == ExitStatus::NoInput && !folder.exists(), "{ended:?}");
     let held = DataDir::open(&DataDirLocation::Folder(folder.clone())).expect("free");
     std::fs::write(folder.join("log"), "records").expect("written");
-    let (exit, _, err) = run(home.path(), &args("reset"));
+    let ended = run(home.path(), &args("reset"));
     assert!(
-        exit == ExitStatus::DataInUse && err.contains("in use by another kafkarium (process"),
-        "{err}"
+        ended.exit_status() == ExitStatus::DataInUse
+            && ended.stderr.contains("in use by another kafkarium (process"),
+        "{ended:?}"
     );
     drop(held);
-    let (exit, _, err) = run(home.path(), &["data", "reset", "--data", "d"]);
-    assert!(exit == ExitStatus::Usage && folder.join("log").exists(), "{err}");
-    assert_eq!(run(home.path(), &args("reset")).0, ExitStatus::Done);
+    let ended = run(home.path(), &["data", "reset", "--data", "d"]);
+    assert!(ended.exit_status() == ExitStatus::Usage && folder.join("log").exists(), "{ended:?}");
+    assert_eq!(run(home.path(), &args("reset")).exit_status(), ExitStatus::Done);
     assert!(!folder.join("log").exists());
 }
 
@@ -228,8 +251,8 @@ fn a_closed_pipe_is_no_error() {
         let mut stdout = child.stdout.take().expect("piped");
         join_in_time(std::thread::spawn(move || stdout.read_exact(&mut [0; 16])))
             .expect("some output");
-        let ended = child.wait_output();
-        assert!(ended.status.success() && ended.stderr.is_empty(), "{args:?}: {ended:?}");
+        let ended = Ended::from(child.wait_output());
+        assert!(ended.is_success() && ended.stderr.is_empty(), "{args:?}: {ended:?}");
     }
 }
 
@@ -239,7 +262,7 @@ fn piped_commands_set_the_exit_code() {
     for (lines, code) in [("expect alive = 3\n", 0), ("expect alive = 4\nexpect alive = 3\n", 1)] {
         let mut command = kafkarium(home.path());
         command.args(["up", "--sim", "--seed", "3", "--empty", "--plain"]);
-        assert_eq!(run_with_input(&mut command, lines).status.code(), Some(code), "{lines}");
+        assert_eq!(command.run_with_input(lines).code, Some(code), "{lines}");
     }
 }
 
@@ -247,32 +270,38 @@ fn piped_commands_set_the_exit_code() {
 fn commands_that_sim_prints_reproduce_the_violation() {
     let home = home();
     let world = ["--brokers", "3", "--seconds", "2", "--transfers", "--mutant", "ack-before-isr"];
-    let (exit, out, err) = run(
+    let ended = run(
         home.path(),
         &[&["sim", "--emit-plan", "plan", "--emit-demo", "seed.md"], &world[..]].concat(),
     );
-    assert_eq!((exit, err.as_str()), (ExitStatus::Done, ""));
-    let again: Vec<&str> = out
+    assert_eq!((ended.exit_status(), ended.stderr.as_str()), (ExitStatus::Done, ""));
+    let again: Vec<&str> = ended
+        .stdout
         .lines()
         .filter_map(|line| line.split_once(" kafkarium "))
         .map(|(_, again)| again)
         .collect();
-    assert_eq!(again.len(), 2, "{out}");
+    assert_eq!(again.len(), 2, "{ended:?}");
     let broken = "NoCommittedRecordLost: ";
     for line in again.into_iter().chain([
         "sim --plan plan",
         "replay --plan plan --at violation",
         "play --check seed.md",
     ]) {
-        let (_, out, err) = run(home.path(), &line.split_whitespace().collect::<Vec<_>>());
+        let Ended { stdout: out, stderr: err, .. } =
+            run(home.path(), &line.split_whitespace().collect::<Vec<_>>());
         assert!(out.contains(broken), "{line}: {out}{err}");
     }
     // A plan comes first, and its cluster can be changed.
-    let (_, out, _) =
-        run(home.path(), &["sim", "--plan", "plan", "--mutant", "no-pre-vote", "--seconds", "1"]);
+    let out =
+        run(home.path(), &["sim", "--plan", "plan", "--mutant", "no-pre-vote", "--seconds", "1"])
+            .stdout;
     assert!(out.starts_with("seed 1 hash"), "{out}");
     for wrong in [&["sim", "--brokers", "2"][..], &["replay", "7", "--brokers", "1"]] {
-        let (exit, _, err) = run(home.path(), wrong);
-        assert!(exit == ExitStatus::Usage && err.contains("3 to 9 brokers"), "{err}");
+        let ended = run(home.path(), wrong);
+        assert!(
+            ended.exit_status() == ExitStatus::Usage && ended.stderr.contains("3 to 9 brokers"),
+            "{ended:?}"
+        );
     }
 }

@@ -1,16 +1,9 @@
 //! A command changes only what was meant, also with two clusters, and warns where that is in doubt.
 
-use crate::support::child_process::{OutputInTime, run_with_input};
+use crate::support::runner::RunToEnd;
 use crate::support::{
     ServerProcess, assert_contains, client_command, free_ports, kafkarium_command,
 };
-use std::process::Command;
-
-/// Whether the command succeeds, and its standard error.
-fn run(command: &mut Command, line: &str) -> (bool, String) {
-    let output = command.args(line.split(' ')).output_in_time().expect("it starts");
-    (output.status.success(), String::from_utf8(output.stderr).expect("UTF-8"))
-}
 
 #[test]
 fn a_variable_names_the_cluster_of_every_command_and_an_option_overrides_it() {
@@ -27,17 +20,20 @@ fn a_variable_names_the_cluster_of_every_command_and_an_option_overrides_it() {
         ),
     ] {
         named.ctl("topic create orders");
-        let result = run(kafkarium_command(own.folder()).env(variable, path), &line);
+        let result =
+            kafkarium_command(own.folder()).env(variable, path).args(line.split(' ')).run_to_end();
         assert_eq!(
-            result,
+            (result.is_success(), result.stderr),
             (true, format!("Cluster: localhost:{}\n", named.port(1))),
             "{variable} {line}"
         );
         assert!(!named.ctl("topic list").contains("orders"));
     }
-    let (is_done, message) =
-        run(kafkarium_command(own.folder()).env("KAFKARIUM_DATA", "typo"), "topic delete orders");
-    assert!(!is_done && message.contains("no kafkarium runs on typo"), "{message}");
+    let ended = kafkarium_command(own.folder())
+        .env("KAFKARIUM_DATA", "typo")
+        .args("topic delete orders".split(' '))
+        .run_to_end();
+    assert!(!ended.is_success() && ended.stderr.contains("no kafkarium runs on typo"), "{ended:?}");
     assert!(own.ctl("topic list").contains("orders"));
 }
 
@@ -63,16 +59,21 @@ fn an_advertised_address_in_another_cluster_is_refused() {
         "consume orders",
         "consume orders --group g",
     ] {
-        let (is_done, message) =
-            run(&mut kafkarium_command(remote.folder()), &format!("{line} -b {tunnel}"));
+        let ended = kafkarium_command(remote.folder())
+            .args(format!("{line} -b {tunnel}").split(' '))
+            .run_to_end();
         assert!(
-            !is_done && message.contains(&tunnel) && message.contains(&local.bootstrap()),
-            "{line}: {message}"
+            !ended.is_success()
+                && ended.stderr.contains(&tunnel)
+                && ended.stderr.contains(&local.bootstrap()),
+            "{line}: {ended:?}"
         );
     }
 
     // The bootstrap server itself passes this request on to its controller.
-    run(&mut kafkarium_command(remote.folder()), &format!("topic delete orders -b {tunnel}"));
+    kafkarium_command(remote.folder())
+        .args(format!("topic delete orders -b {tunnel}").split(' '))
+        .run_to_end();
     assert!(!remote.ctl("topic list").contains("orders"));
     assert_eq!(local.ctl("consume orders"), "orders-0@0 local");
 }
@@ -88,12 +89,15 @@ fn a_tip_proposes_no_deletion_by_a_guess() {
         ("pipe 2", "wipe"),
         ("ctl topic select orders", "did you mean"),
     ] {
-        let (is_done, message) = run(&mut client_command(), line);
-        assert!(!is_done && !message.contains(deletion), "{line}: {message}");
+        let ended = client_command().args(line.split(' ')).run_to_end();
+        assert!(!ended.is_success() && !ended.stderr.contains(deletion), "{line}: {ended:?}");
     }
 
     for line in ["topic delte orders", "topci delete orders", "ctl topic drop orders"] {
-        assert_contains(&run(&mut client_command(), line).1, "topic delete`");
+        assert_contains(
+            &client_command().args(line.split(' ')).run_to_end().stderr,
+            "topic delete`",
+        );
     }
 }
 
@@ -104,9 +108,13 @@ fn deleting_an_internal_topic_warns_of_its_effect() {
         for (topic, is_internal) in [("__consumer_offsets", true), ("__mine", false)] {
             server.ctl(&format!("topic create {topic} --partitions 1"));
             let line = format!("topic delete {topic} {option}");
-            let (is_done, message) = run(&mut kafkarium_command(server.folder()), &line);
-            assert!(is_done, "{line}: {message}");
-            assert_eq!(message.contains("offsets of all groups"), is_internal, "{line}: {message}");
+            let ended = kafkarium_command(server.folder()).args(line.split(' ')).run_to_end();
+            assert!(ended.is_success(), "{line}: {ended:?}");
+            assert_eq!(
+                ended.stderr.contains("offsets of all groups"),
+                is_internal,
+                "{line}: {ended:?}"
+            );
         }
     }
 }
@@ -124,20 +132,21 @@ fn produce_reports_when_standard_input_decides_its_records() {
         ("--socket control --count 1", "", None),
     ] {
         let output =
-            run_with_input(program().args(["produce", "t"]).args(options.split(' ')), input);
-        let message = String::from_utf8(output.stderr).expect("UTF-8");
+            program().args(["produce", "t"]).args(options.split(' ')).run_with_input(input);
+        let message = output.stderr;
         match expected {
             Some(text) => assert_contains(&message, text),
             None => assert!(!message.contains("standard input"), "{options}: {message}"),
         }
     }
-    assert_eq!(run(&mut program(), "produce t --socket control"), (true, String::new()));
+    let ended = program().args("produce t --socket control".split(' ')).run_to_end();
+    assert_eq!((ended.is_success(), ended.stderr), (true, String::new()));
 }
 
 #[test]
 fn the_status_of_an_unreachable_cluster_is_not_ok() {
     let line = format!("ctl -b 127.0.0.1:{} status -o json", free_ports(1));
-    let output = client_command().args(line.split(' ')).output_in_time().expect("it starts");
-    assert_eq!(output.status.code(), Some(68));
-    assert_contains(&String::from_utf8_lossy(&output.stdout), r#""ok":false"#);
+    let output = client_command().args(line.split(' ')).run_to_end();
+    assert_eq!(output.code, Some(68));
+    assert_contains(&output.stdout, r#""ok":false"#);
 }

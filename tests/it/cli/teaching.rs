@@ -12,8 +12,9 @@ fn an_incident_is_solved_with_lines_of_text() {
             input,
         )
     };
-    let (code, text) = play("hint\ncheck\na\nb\nc\nd\ncheck\nstart killed\ncheck\n");
-    assert_eq!(code, Some(0), "{text}");
+    let ended = play("hint\ncheck\na\nb\nc\nd\ncheck\nstart killed\ncheck\n");
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
     let expected = [
         "(seed 3)",
         "Hint 1 of 2",
@@ -28,20 +29,21 @@ fn an_incident_is_solved_with_lines_of_text() {
             .is_sorted(),
         "{text}"
     );
-    let (_, text) = play("broker 3\nbroker 3\ncontroller 101\ncontroller 102\n");
+    let text = play("broker 3\nbroker 3\ncontroller 101\ncontroller 102\n").printed();
     let (before, after) =
         text.split_once("You have found it:").expect("two of the three voters are down");
     assert!(before.matches("not at broker 3").count() == 2 && !before.contains("  a: "), "{text}");
     assert!(after.contains("  a: "), "{text}");
-    let (code, text) = play("heal\n");
+    let ended = play("heal\n");
+    let text = ended.printed();
     assert!(
-        code == Some(1)
+        ended.code == Some(1)
             && text.contains("an operator has no such command")
             && text.contains("not solved"),
         "{text}"
     );
     assert_eq!(
-        run_with_stdin(home.path(), &["play", "leader-failover", "--seed", "3"], "").0,
+        run_with_stdin(home.path(), &["play", "leader-failover", "--seed", "3"], "").code,
         Some(2)
     );
 }
@@ -52,12 +54,13 @@ fn a_handout_has_pictures_keeps_text_as_text_and_has_the_answers_last() {
     let own =
         "---\ntitle: a <script> & b\n---\n```kafkarium\nproduce t --value <img>\nconsume t\n```\n";
     std::fs::write(home.path().join("own.md"), own).expect("a file");
-    let (code, page) = run_with_stdin(
+    let ended = run_with_stdin(
         home.path(),
         &["handout", "what-kafka-is-for", "own.md", "a-long-night", "--seed", "2"],
         "",
     );
-    assert_eq!(code, Some(0), "{page}");
+    let page = ended.printed();
+    assert_eq!(ended.code, Some(0), "{page}");
     let (body, answers) = page.split_once("<h1>Answers</h1>").expect("the answers");
     assert!(
         body.matches("<figure><svg").count() >= 6

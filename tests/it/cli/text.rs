@@ -1,9 +1,10 @@
 //! Text of clients stays text: on a terminal, and in CSV for a spreadsheet.
 
-use crate::support::child_process::{ChildProcess, OutputInTime, join_in_time};
+use crate::support::child_process::{ChildProcess, join_in_time};
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, kafkarium_command};
 use std::io::Read;
-use std::process::{Command, Output};
+use std::process::Command;
 
 /// Sets the title of a terminal, starts a sequence with C1, and reverses the direction of text.
 const HOSTILE: &str = "\x1b]0;title\x07\u{9b}\u{202e}";
@@ -15,13 +16,10 @@ fn command(server: &ServerProcess, words: &[&str]) -> Command {
     command
 }
 
-/// Standard output and standard error, as pipes.
-fn piped(server: &ServerProcess, words: &[&str]) -> (String, String) {
-    let Output { status, stdout, stderr } =
-        command(server, words).output_in_time().expect("it starts");
-    let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"));
-    assert!(status.success(), "{words:?}: {stderr}");
-    (stdout, stderr)
+/// Runs a command that has to succeed, with pipes as its outputs.
+#[track_caller]
+fn piped(server: &ServerProcess, words: &[&str]) -> Ended {
+    command(server, words).run_to_end().assert_success()
 }
 
 /// Both streams, as a terminal gets them.
@@ -46,7 +44,10 @@ fn control_characters_are_escaped_on_a_terminal_only() {
     let server = ServerProcess::start_on(1, &["--ephemeral"], |_| ());
     piped(&server, &["topics", "create", "t", "--partitions=1"]);
     piped(&server, &["produce", "t", "--value", HOSTILE]);
-    assert_eq!(piped(&server, &["consume", "t", "--group", HOSTILE]).0, format!("{HOSTILE}\n"));
+    assert_eq!(
+        piped(&server, &["consume", "t", "--group", HOSTILE]).stdout,
+        format!("{HOSTILE}\n")
+    );
     let query = format!("select * from \"{HOSTILE}\"");
     for words in [
         &["consume", "t"][..],
@@ -69,9 +70,10 @@ fn control_characters_are_escaped_on_a_terminal_only() {
 fn csv_has_no_formulas_unless_exact_cells_are_requested() {
     let server = ServerProcess::start_on(1, &["--ephemeral"], |_| ());
     let query = "select '=1+1' \"@a\", '-A1' b, '+49 30 123' c, -1e-7 d";
-    let (csv, report) = piped(&server, &["sql", "--output=csv", query]);
+    let Ended { stdout: csv, stderr: report, .. } = piped(&server, &["sql", "--output=csv", query]);
     assert_eq!(csv, "'@a,b,c,d\n'=1+1,'-A1,+49 30 123,-1e-7\n");
     assert!(report.starts_with("3 cells") && report.contains("--exact-cells"), "{report}");
-    let (csv, report) = piped(&server, &["sql", "--output=csv", "--exact-cells", query]);
+    let Ended { stdout: csv, stderr: report, .. } =
+        piped(&server, &["sql", "--output=csv", "--exact-cells", query]);
     assert_eq!((csv.as_str(), report.as_str()), ("@a,b,c,d\n=1+1,-A1,+49 30 123,-1e-7\n", ""));
 }

@@ -1,15 +1,13 @@
 //! Plain mode: the lines about a simulated cluster with a kill, and the program in pipes, with
 //! commands as lines.
 
-use crate::support::child_process::run_with_input;
 use crate::support::kafkarium_command;
+use crate::support::runner::{Ended, RunToEnd};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::plain::PlainModeReporter;
 use kafkarium_view::{ConsoleBackend, ViewRequest};
-use std::path::Path;
-use std::process::Output;
 use std::time::Duration;
 
 /// A cluster in plain mode.
@@ -63,19 +61,9 @@ fn a_failover_in_lines() {
 }
 
 /// The program with these lines at its input, which then ends.
-fn run_binary(args: &[&str], input: &str) -> Output {
-    run_binary_in(tempfile::tempdir().expect("a folder").path(), args, input)
-}
-
-/// The same in a folder.
-fn run_binary_in(home: &Path, args: &[&str], input: &str) -> Output {
-    let mut command = kafkarium_command(home);
-    command.args(args);
-    run_with_input(&mut command, input)
-}
-
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8(bytes.to_vec()).expect("UTF-8")
+fn run_binary(args: &[&str], input: &str) -> Ended {
+    let home = tempfile::tempdir().expect("a folder");
+    kafkarium_command(home.path()).args(args).run_with_input(input)
 }
 
 #[test]
@@ -84,11 +72,9 @@ fn piped_commands_run_in_order_and_print_lines() {
                   wait isr orders-0 = 1,2,3 --within 60s\nkill 2\nwait alive = 2 --within 60s\nkil 2\n\
                   partitions orders\ngroups\nbrokers\nwhy broker 2\ntheme light\ntopic delete orders\nno\n\
                   topics  rm orders\nyes\npartitions orders\nstatus\nquit\nkill 1\n";
-    let Output { status, stdout, stderr } =
+    let Ended { code, stdout: out, stderr: err } =
         run_binary(&["up", "--sim", "--seed", "7", "--empty", "--speed", "10", "--plain"], script);
-    let out = text(&stdout);
-    let err = text(&stderr);
-    assert_eq!((status.code(), &err[..]), (Some(1), ""), "one line was misspelt:\n{out}");
+    assert_eq!((code, &err[..]), (Some(1), ""), "one line was misspelt:\n{out}");
     let mut rest = &out[..];
     for part in [
         "Kafkarium: a simulated cluster of 3 brokers, seed 7.\n",
@@ -119,10 +105,9 @@ fn piped_commands_run_in_order_and_print_lines() {
 
 #[test]
 fn without_a_terminal_the_console_is_plain_and_ends_with_its_input() {
-    let Output { status, stdout, stderr } =
+    let Ended { code, stdout: out, stderr } =
         run_binary(&["--port", "0", "--ephemeral", "--empty"], "brokers\n");
-    let out = text(&stdout);
-    assert_eq!((status.code(), text(&stderr)), (Some(0), String::new()), "{out}");
+    assert_eq!((code, stderr), (Some(0), String::new()), "{out}");
     for part in [
         "Kafkarium: a cluster of 3 brokers.",
         "Clients connect to 127.0.0.1:",
@@ -151,8 +136,8 @@ fn a_script_fails_if_a_file_is_not_written_or_a_query_does_not_run() {
         (live, "sql select 1\nkeep run", 0),
     ] {
         let output = run_binary(&args, &format!("{script}\n"));
-        let out = text(&output.stdout);
-        assert_eq!(output.status.code(), Some(code), "{script}:\n{out}");
+        let out = output.stdout;
+        assert_eq!(output.code, Some(code), "{script}:\n{out}");
         assert_eq!(out.contains("Failed: "), code == 1, "{script}:\n{out}");
     }
 }
@@ -164,15 +149,11 @@ fn a_session_can_be_recorded() {
     let record = file.to_string_lossy();
     let args = ["up", "--sim", "--seed", "7", "--plain", "--record", &record];
     let output = run_binary(&args, "pause\nstatus\nquit\n");
-    assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
+    assert_eq!(output.code, Some(0), "{}", output.stderr);
     let events = super::parse_asciicast(&std::fs::read_to_string(&file).expect("a recording"));
     let shown: String =
         events.iter().filter(|(code, _)| code == "o").map(|(_, data)| &data[..]).collect();
-    assert_eq!(
-        shown.replace("\r\n", "\n"),
-        text(&output.stdout),
-        "what was recorded is what was said"
-    );
+    assert_eq!(shown.replace("\r\n", "\n"), output.stdout, "what was recorded is what was said");
     assert!(events.contains(&("m".into(), "pause".into())), "{events:?}");
     assert_eq!(events.last(), Some(&("x".into(), "0".into())));
 }
@@ -183,10 +164,9 @@ fn a_session_is_saved_as_a_lesson_that_passes_its_check() {
     let script = "save early\ntopic create orders --partitions 2 --replicas 3\nwait isr orders-0 = 1,2,3 --within 60s\n\
                   link cut 1 to 2\nkill 3\nwait alive = 2 --within 60s\nsave two words\nsave done\nsave done\nquit\n";
     let args = ["up", "--sim", "--seed", "7", "--empty", "--speed", "10", "--plain"];
-    let Output { status, stdout, stderr } = run_binary_in(folder.path(), &args, script);
-    let out = text(&stdout);
-    let err = text(&stderr);
-    assert_eq!((status.code(), &err[..]), (Some(1), ""), "three saves have failed:\n{out}");
+    let Ended { code, stdout: out, stderr: err } =
+        kafkarium_command(folder.path()).args(args).run_with_input(script);
+    assert_eq!((code, &err[..]), (Some(1), ""), "three saves have failed:\n{out}");
     for part in [
         "Failed: nothing was broken yet",
         "Failed: a lesson's name is one word",
@@ -195,9 +175,9 @@ fn a_session_is_saved_as_a_lesson_that_passes_its_check() {
     ] {
         assert!(out.contains(part), "{part} is missing in\n{out}");
     }
-    let Output { status, stdout, stderr } =
-        run_binary_in(folder.path(), &["play", "done.md", "--check"], "");
-    assert_eq!(status.code(), Some(0), "{}{}", text(&stdout), text(&stderr));
+    let Ended { code, stdout, stderr } =
+        kafkarium_command(folder.path()).args(["play", "done.md", "--check"]).run_with_input("");
+    assert_eq!(code, Some(0), "{stdout}{stderr}");
     let saved = std::fs::read_to_string(folder.path().join("done.md")).expect("a file");
     assert!(
         saved.contains("link cut 1 to 2\n----\n") && saved.contains("\nkill 3\n----\n"),
@@ -210,8 +190,9 @@ fn a_session_on_a_live_cluster_is_saved_as_well() {
     let folder = tempfile::tempdir().expect("a folder");
     let script = "topic create orders --partitions 1 --replicas 3\nkill 2\nsave live-kill\n";
     let args = ["--port", "0", "--ephemeral", "--empty"];
-    let Output { status, stdout, stderr } = run_binary_in(folder.path(), &args, script);
-    assert_eq!((status.code(), text(&stderr)), (Some(0), String::new()), "{}", text(&stdout));
+    let Ended { code, stdout, stderr } =
+        kafkarium_command(folder.path()).args(args).run_with_input(script);
+    assert_eq!((code, stderr), (Some(0), String::new()), "{stdout}");
     let saved = std::fs::read_to_string(folder.path().join("live-kill.md")).expect("a file");
     assert!(
         saved.contains("live: true")

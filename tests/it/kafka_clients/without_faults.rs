@@ -1,8 +1,8 @@
 //! Groups, transactions and `kafkarium copy`, once each on a healthy cluster. The slow tests have
 //! them under faults.
 
-use crate::support::child_process::OutputInTime;
 use crate::support::kafka_clients::{client_config, create_topic};
+use crate::support::runner::RunToEnd;
 use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -81,8 +81,8 @@ fn a_topic_is_copied_to_another_cluster() {
 
     let mut copy = client_command();
     copy.args(["copy", &source.bootstrap(), &target.bootstrap(), "--topics", "orders"]);
-    let output = copy.output_in_time().expect("it starts");
-    assert!(output.status.success(), "{output:?}");
+    let output = copy.run_to_end();
+    assert!(output.is_success(), "{output:?}");
 
     let member = join_group(client_config(&target));
     assert_eq!([next_value(&member), next_value(&member)], ["tea", "coffee"]);

@@ -1,5 +1,6 @@
 //! A cluster of ours that asks for a client certificate or a token.
 
+use crate::support::runner::Ended;
 use crate::support::secure::{run, run_with_config, settings_folder};
 use crate::support::{ServerProcess, free_ports};
 use base64::Engine as _;
@@ -7,7 +8,6 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde_json::json;
-use std::process::Output;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 #[test]
@@ -34,12 +34,14 @@ fn kafkas_own_settings_make_a_listener_that_wants_a_certificate() {
         of_app("certificate.pem"),
         of_app("key.pem")
     );
-    let (code, output) = with(&own);
-    assert_eq!(code, Some(0), "{output}");
-    let (code, output) = with("");
+    let ended = with(&own);
+    let output = ended.printed();
+    assert_eq!(ended.code, Some(0), "{output}");
+    let ended = with("");
+    let output = ended.printed();
     assert!(
-        code == Some(68) && output.contains("it requires a client certificate"),
-        "{code:?} {output}"
+        ended.code == Some(68) && output.contains("it requires a client certificate"),
+        "{ended:?}"
     );
 }
 
@@ -47,12 +49,8 @@ fn kafkas_own_settings_make_a_listener_that_wants_a_certificate() {
 fn https_needs_a_secured_cluster() {
     let home = tempfile::tempdir().expect("a folder");
     let args = ["serve", "--port=0", "--ephemeral", "--http=https://127.0.0.1:0"];
-    let Output { status, stderr, .. } = run(home.path(), &args, "");
-    let output = String::from_utf8(stderr).expect("UTF-8");
-    assert!(
-        status.code() == Some(2) && output.contains("a cluster with --secure has"),
-        "{status} {output}"
-    );
+    let Ended { code, stderr: output, .. } = run(home.path(), &args, "");
+    assert!(code == Some(2) && output.contains("a cluster with --secure has"), "{code:?} {output}");
 }
 
 #[test]
@@ -97,8 +95,10 @@ fn tokens_are_checked_with_the_keys_of_an_identity_provider() {
         std::fs::write(&path, text).expect("written");
         run_with_config(server.folder(), &path, &["topics", "list"], "")
     };
-    let (code, output) = with(&format!("{text}.{}", encoded(signature.as_ref())));
-    assert_eq!(code, Some(0), "{output}");
-    let (code, output) = with(&format!("{text}.{}", encoded(&[0; 64])));
-    assert!(code == Some(1) && output.contains("login refused"), "{code:?} {output}");
+    let ended = with(&format!("{text}.{}", encoded(signature.as_ref())));
+    let output = ended.printed();
+    assert_eq!(ended.code, Some(0), "{output}");
+    let ended = with(&format!("{text}.{}", encoded(&[0; 64])));
+    let output = ended.printed();
+    assert!(ended.code == Some(1) && output.contains("login refused"), "{ended:?}");
 }

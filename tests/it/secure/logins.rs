@@ -64,8 +64,7 @@ fn a_login_with_raw_frames_works_and_a_refusal_is_reported_without_the_password(
     let (server, sasl) = start(&[]);
     assert!(
         run(server.folder(), &["users", "add", "ann", "-b", &server.bootstrap()], "pencil\n")
-            .status
-            .success()
+            .is_success()
     );
     let mut stream = eventually("the login", || log_in(sasl, "PLAIN", "\0ann\0pencil"));
     assert_eq!(exchange(&mut stream, METADATA).expect("a response")[..4], [0, 0, 0, 2]);
@@ -112,7 +111,7 @@ fn commands_log_in_with_an_unsecured_token() {
             &["topics", "list", "--command-config", path.to_str().expect("UTF-8")],
             "",
         );
-        assert!(output.status.success(), "{login}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(output.is_success(), "{login}: {}", output.stderr);
     }
 }
 

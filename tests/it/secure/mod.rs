@@ -23,34 +23,22 @@ fn records_go_through_tls_and_a_login_and_come_back() {
     let fixture = SecureFixture::new();
     let proxy = fixture.tls_proxy(Some(SASL));
     fixture.write("client.properties", java_config(&proxy, "SCRAM-SHA-512", PASSWORD));
-    let added = fixture.run_for_output(&[
-        "clusters",
-        "add",
-        "prod",
-        "--command-config",
-        "client.properties",
-    ]);
-    assert_eq!(added, (Some(0), String::new()));
-    assert_eq!(
-        fixture.run_for_output(&["topics", "create", "orders", "--cluster", "prod"]).0,
-        Some(0)
-    );
+    let added =
+        fixture.run(&["clusters", "add", "prod", "--command-config", "client.properties"], "");
+    assert_eq!((added.code, added.printed()), (Some(0), String::new()));
+    assert_eq!(fixture.run(&["topics", "create", "orders", "--cluster", "prod"], "").code, Some(0));
     let written =
         fixture.run(&["produce", "orders", "--command-config", "client.properties"], "one\ntwo\n");
-    assert!(written.status.success(), "{written:?}");
+    assert!(written.is_success(), "{written:?}");
     for args in [
         &["consume", "orders", "-c", "prod"][..],
         &["consume", "orders", "-c", "prod", "--group", "g"],
     ] {
         let read = fixture.run(args, "");
-        assert_eq!(
-            (read.status.code(), read.stdout.as_slice()),
-            (Some(0), &b"one\ntwo\n"[..]),
-            "{read:?}"
-        );
+        assert_eq!((read.code, read.stdout.as_str()), (Some(0), "one\ntwo\n"), "{read:?}");
     }
     assert_eq!(proxy.stats.rejected.load(Ordering::SeqCst), 0);
-    let (_, listed) = fixture.run_for_output(&["clusters", "list"]);
+    let listed = fixture.run(&["clusters", "list"], "").printed();
     assert_eq!(listed, format!("prod  {}\n", proxy.address()));
 }
 
@@ -66,9 +54,9 @@ fn a_client_certificate_is_accepted() {
         proxy.address()
     );
     fixture.write("kcat.conf", config);
-    let (code, output) =
-        fixture.run_for_output(&["topics", "list", "--command-config", "kcat.conf"]);
-    assert_eq!(code, Some(0), "{output}");
+    let ended = fixture.run(&["topics", "list", "--command-config", "kcat.conf"], "");
+    let output = ended.printed();
+    assert_eq!(ended.code, Some(0), "{output}");
 }
 
 #[test]
@@ -76,9 +64,9 @@ fn a_wrong_password_is_tried_once() {
     let fixture = SecureFixture::new();
     let proxy = fixture.tls_proxy(Some(SASL));
     fixture.write("client.properties", java_config(&proxy, "SCRAM-SHA-512", "wrong"));
-    let (code, output) =
-        fixture.run_for_output(&["topics", "list", "--command-config", "client.properties"]);
-    assert_eq!(code, Some(1), "{output}");
+    let ended = fixture.run(&["topics", "list", "--command-config", "client.properties"], "");
+    let output = ended.printed();
+    assert_eq!(ended.code, Some(1), "{output}");
     assert!(output.contains("login refused: Authentication failed"), "{output}");
     assert_eq!(proxy.stats.rejected.load(Ordering::SeqCst), 1, "more would lock the account");
 }
@@ -91,14 +79,16 @@ fn insecure_mode_prints_a_warning() {
         ..ProxyConfig::default()
     });
     let address = format!("SSL://{}", proxy.address());
-    let (code, output) = fixture.run_for_output(&["topics", "list", "-b", &address, "--insecure"]);
+    let ended = fixture.run(&["topics", "list", "-b", &address, "--insecure"], "");
+    let output = ended.printed();
     assert!(
-        code == Some(0) && output.contains("insecure: the cluster's certificate is not checked"),
+        ended.code == Some(0)
+            && output.contains("insecure: the cluster's certificate is not checked"),
         "{output}"
     );
-    let (code, output) =
-        fixture.run_for_output(&["topics", "list", "-b", &proxy.address(), "--insecure"]);
-    assert!(code == Some(2) && output.contains("--insecure is for TLS"), "{output}");
+    let ended = fixture.run(&["topics", "list", "-b", &proxy.address(), "--insecure"], "");
+    let output = ended.printed();
+    assert!(ended.code == Some(2) && output.contains("--insecure is for TLS"), "{output}");
 }
 
 #[test]
@@ -156,9 +146,9 @@ fn an_oauth_token_is_fetched_from_an_endpoint_or_a_command() {
          sasl.oauthbearer.client.secret=hunter2\nsasl.oauthbearer.scope=kafka"
     );
     fixture.write("oidc.conf", config(&endpoint));
-    let (code, output) =
-        fixture.run_for_output(&["topics", "list", "--command-config", "oidc.conf"]);
-    assert_eq!(code, Some(0), "{output}");
+    let ended = fixture.run(&["topics", "list", "--command-config", "oidc.conf"], "");
+    let output = ended.printed();
+    assert_eq!(ended.code, Some(0), "{output}");
     let request = join_in_time(endpoint_thread).to_ascii_lowercase();
     assert!(
         request.starts_with("post /token ")
@@ -167,14 +157,14 @@ fn an_oauth_token_is_fetched_from_an_endpoint_or_a_command() {
     );
     fixture.write("command.conf", config("sasl.oauthbearer.token.command=echo tok.en"));
     assert_eq!(
-        fixture.run_for_output(&["topics", "list", "--command-config", "command.conf"]).0,
+        fixture.run(&["topics", "list", "--command-config", "command.conf"], "").code,
         Some(0)
     );
     fixture.write("wrong.conf", config("sasl.oauthbearer.token.command=echo other"));
-    let (code, output) =
-        fixture.run_for_output(&["topics", "list", "--command-config", "wrong.conf"]);
+    let ended = fixture.run(&["topics", "list", "--command-config", "wrong.conf"], "");
+    let output = ended.printed();
     assert!(
-        code == Some(1) && output.contains("invalid_token") && !output.contains("other"),
+        ended.code == Some(1) && output.contains("invalid_token") && !output.contains("other"),
         "{output}"
     );
 }

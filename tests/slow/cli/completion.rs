@@ -7,7 +7,7 @@ use std::net::TcpListener;
 fn complete(shell: &Shell, name: &str, line: &str) -> String {
     let line = format!("kafkarium {line}");
     let line = shlex::try_quote(&line).expect("no NUL");
-    shell.run(&format!("completions {name} --line {line}"), "").output
+    shell.run(&format!("completions {name} --line {line}"), "").stdout
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! A start beside another program on the default port shows how commands reach the new cluster.
 
-use crate::support::child_process::{ChildProcess, OutputInTime};
+use crate::support::child_process::ChildProcess;
 use crate::support::cli::home;
+use crate::support::runner::RunToEnd;
 use crate::support::{
     assert_contains, eventually, free_ports, isolated_command, kafkarium_command, program_path,
 };
@@ -32,7 +33,7 @@ fn the_export_line_selects_the_cluster_in_a_shell() {
         // In another home folder, only the variable leads to the cluster.
         let mut shell = isolated_command(Path::new("/bin/sh"), other.path());
         shell.args(["-c", &format!("{line}; \"$0\" brokers")]).arg(program_path());
-        let output = shell.output_in_time().expect("it starts");
-        assert_contains(&String::from_utf8_lossy(&output.stdout), &port);
+        let output = shell.run_to_end();
+        assert_contains(&output.stdout, &port);
     }
 }

@@ -12,8 +12,9 @@ fn a_command_right_after_a_fault_waits_for_the_failover() {
         server.ctl(&format!("{fault} coordinator of billing"));
 
         let words = ["group", "list", "--names", "-b", &server.bootstrap()];
-        let (code, text) = run_with_stdin(server.folder(), &words, "");
-        assert!(code == Some(0) && text.contains("billing"), "{fault}: {text}");
+        let ended = run_with_stdin(server.folder(), &words, "");
+        let text = ended.printed();
+        assert!(ended.code == Some(0) && text.contains("billing"), "{fault}: {text}");
     }
 }
 
@@ -24,7 +25,8 @@ fn a_broker_behind_a_slow_link_knows_a_topic_once_it_is_created() {
     server.ctl("topic create orders --assignment 3:1");
 
     let slow_broker = format!("127.0.0.1:{}", server.port(3));
-    let (_, text) = run_with_stdin(server.folder(), &["topics", "list", "-b", &slow_broker], "");
+    let text =
+        run_with_stdin(server.folder(), &["topics", "list", "-b", &slow_broker], "").printed();
     assert!(text.contains("orders"), "{text}");
 }
 

@@ -2,19 +2,14 @@
 //! exactly the input.
 
 use crate::support::ServerProcess;
-use crate::support::child_process::run_with_input;
 use crate::support::cli::{home, kafkarium, run};
+use crate::support::runner::{Ended, RunToEnd};
 use kafkarium::cli::exit::ExitStatus;
 use std::path::Path;
-use std::process::Output;
 
-/// Runs the program with this input.
-fn run_with_stdin(home: &Path, args: &[&str], input: &[u8]) -> (ExitStatus, String, String) {
-    let Output { status, stdout, stderr } = run_with_input(kafkarium(home).args(args), input);
-    let exit =
-        ExitStatus::from_code(u8::try_from(status.code().expect("no signal")).expect("8 bits"));
-    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
-    (exit, text(stdout), text(stderr))
+/// Runs the program with this input in a pipe. No signal may end it.
+fn run_with_stdin(home: &Path, args: &[&str], input: &[u8]) -> Ended {
+    kafkarium(home).args(args).run_with_input(input).assert_exited()
 }
 
 /// A text as editors save it.
@@ -48,14 +43,13 @@ impl TopicFixture {
         topic
     }
 
-    fn produce(&self, options: &[&str], input: &[u8]) -> (ExitStatus, String) {
+    fn produce(&self, options: &[&str], input: &[u8]) -> Ended {
         let bootstrap = self.server.bootstrap();
-        let (exit, _, output) = run_with_stdin(
+        run_with_stdin(
             self.home.path(),
             &[&["produce", "t", "-b", &bootstrap], options].concat(),
             input,
-        );
-        (exit, output)
+        )
     }
 
     /// The last records, a line each: key, headers and value, separated by bars.
@@ -74,7 +68,7 @@ impl TopicFixture {
             "--separator",
             "|",
         ];
-        run(self.home.path(), &args).1
+        run(self.home.path(), &args).stdout
     }
 }
 
@@ -97,29 +91,31 @@ fn records_are_the_same_in_every_file_encoding() {
         ),
     ] {
         for (name, bytes) in encodings(text) {
-            let (exit, output) = topic.produce(options, &bytes);
+            let ended = topic.produce(options, &bytes);
             assert_eq!(
-                (exit, topic.last_records(2).as_str()),
+                (ended.exit_status(), topic.last_records(2).as_str()),
                 (ExitStatus::Done, stored),
-                "{options:?}, {name}: {output}"
+                "{options:?}, {name}: {ended:?}"
             );
         }
     }
-    let (exit, output) = topic.produce(&["--format=csv"], b"key,value,age\n");
+    let ended = topic.produce(&["--format=csv"], b"key,value,age\n");
     assert!(
-        exit == ExitStatus::Failed
-            && output.contains("line 1, column 2: `value` is all of a record's value"),
-        "{output}"
+        ended.exit_status() == ExitStatus::Failed
+            && ended.stderr.contains("line 1, column 2: `value` is all of a record's value"),
+        "{ended:?}"
     );
-    let (exit, output) = topic.produce(&["--format=json"], b"{\"value\":1}\n{\"value\":caf\xE9}\n");
+    let ended = topic.produce(&["--format=json"], b"{\"value\":1}\n{\"value\":caf\xE9}\n");
     assert!(
-        exit == ExitStatus::Failed && output.contains("line 2: it is not UTF-8 text"),
-        "{output}"
+        ended.exit_status() == ExitStatus::Failed
+            && ended.stderr.contains("line 2: it is not UTF-8 text"),
+        "{ended:?}"
     );
-    let (exit, output) = topic.produce(&["--separator=;"], b"a\n");
+    let ended = topic.produce(&["--separator=;"], b"a\n");
     assert!(
-        exit == ExitStatus::Usage && output.contains("--separator is only for CSV"),
-        "{output}"
+        ended.exit_status() == ExitStatus::Usage
+            && ended.stderr.contains("--separator is only for CSV"),
+        "{ended:?}"
     );
 }
 
@@ -129,14 +125,14 @@ fn a_delayed_acknowledgement_is_reported_with_its_reason() {
     topic.server.ctl("topic alter t --config min.insync.replicas=3");
     topic.server.ctl("kill 3");
     topic.server.ctl("wait isr t-0 = 1,2 --within 60s");
-    let (exit, output) = topic.produce(&["--timeout=5s"], b"1\n2\n");
+    let ended = topic.produce(&["--timeout=5s"], b"1\n2\n");
     let reason =
         "Not acknowledged for 3 s (NOT_ENOUGH_REPLICAS). Retrying for up to 5s (--within).\n";
     assert!(
-        exit == ExitStatus::Failed
-            && output.starts_with(reason)
-            && output.matches("for 3 s").count() == 1,
-        "{output}"
+        ended.exit_status() == ExitStatus::Failed
+            && ended.stderr.starts_with(reason)
+            && ended.stderr.matches("for 3 s").count() == 1,
+        "{ended:?}"
     );
 }
 
@@ -144,34 +140,34 @@ fn a_delayed_acknowledgement_is_reported_with_its_reason() {
 fn a_missing_file_creates_no_topic() {
     let topic = TopicFixture::new();
     let bootstrap = topic.server.bootstrap();
-    let (exit, _, output) = run_with_stdin(
+    let ended = run_with_stdin(
         topic.home.path(),
         &["produce", "new", "-b", &bootstrap, "--file", "none.txt"],
         b"",
     );
     assert_eq!(
-        (exit, output.contains("none.txt: No such file")),
+        (ended.exit_status(), ended.stderr.contains("none.txt: No such file")),
         (ExitStatus::NoInput, true),
-        "{output}"
+        "{ended:?}"
     );
-    let (_, topics, _) =
-        run_with_stdin(topic.home.path(), &["topics", "list", "-b", &bootstrap], b"");
+    let topics =
+        run_with_stdin(topic.home.path(), &["topics", "list", "-b", &bootstrap], b"").stdout;
     assert!(topics.contains("\nt ") && !topics.contains("new"), "{topics}");
 }
 
 #[test]
 fn keys_are_numbered_and_values_can_be_missing() {
     let topic = TopicFixture::new();
-    assert_eq!(topic.produce(&["--key", "k%n"], b"a\n\nb\n").0, ExitStatus::Done);
+    assert_eq!(topic.produce(&["--key", "k%n"], b"a\n\nb\n").exit_status(), ExitStatus::Done);
     assert_eq!(topic.last_records(3), "k0||a\nk1||\nk2||b\n");
     assert_eq!(
-        topic.produce(&["--key-separator=,", "--null=NULL"], b"k0,NULL\nk1,\n").0,
+        topic.produce(&["--key-separator=,", "--null=NULL"], b"k0,NULL\nk1,\n").exit_status(),
         ExitStatus::Done
     );
-    assert_eq!(topic.produce(&["--key=k2", "--tombstone"], b"").0, ExitStatus::Done);
+    assert_eq!(topic.produce(&["--key=k2", "--tombstone"], b"").exit_status(), ExitStatus::Done);
     let bootstrap = topic.server.bootstrap();
     let args = ["consume", "t", "-b", &bootstrap, "--from", "-3", "--output", "json"];
-    let output = run(topic.home.path(), &args).1;
+    let output = run(topic.home.path(), &args).stdout;
     let values: Vec<serde_json::Value> = output
         .lines()
         .map(|line| serde_json::from_str::<serde_json::Value>(line).expect("JSON")["value"].take())
@@ -187,7 +183,7 @@ fn times_parse_in_every_zone_and_bootstrap_servers_in_every_form() {
         format!("{{\"value\":\"{hour}\",\"timestamp\":{}}}\n", 1_604_188_800_000 + hour * 3_600_000)
     };
     let lines: String = (0..12).map(hour).collect();
-    assert_eq!(topic.produce(&["--format=json"], lines.as_bytes()).0, ExitStatus::Done);
+    assert_eq!(topic.produce(&["--format=json"], lines.as_bytes()).exit_status(), ExitStatus::Done);
     let port = topic.server.port(1);
     let servers =
         format!("PLAINTEXT://127.0.0.1:{port},PLAINTEXT://localhost:{}", topic.server.port(2));
@@ -200,15 +196,21 @@ fn times_parse_in_every_zone_and_bootstrap_servers_in_every_form() {
         ("2020-11-01 02:00", "2"),
         ("2020-11-01", "0"),
     ] {
-        let (exit, output, stderr) =
+        let ended =
             run(topic.home.path(), &["group", "reset", "g", "t", "--to", at, "-b", &servers]);
-        let offset = output
+        let offset = ended
+            .stdout
             .lines()
             .find_map(|line| line.strip_prefix("t-0"))
             .and_then(|rest| rest.split_whitespace().nth(1));
-        assert_eq!((exit, offset), (ExitStatus::Done, Some(right)), "{at}: {output}{stderr}");
-        let (_, read, _) =
-            run(topic.home.path(), &["consume", "t", "--from", at, "--max", "1", "-b", &servers]);
+        assert_eq!(
+            (ended.exit_status(), offset),
+            (ExitStatus::Done, Some(right)),
+            "{at}: {ended:?}"
+        );
+        let read =
+            run(topic.home.path(), &["consume", "t", "--from", at, "--max", "1", "-b", &servers])
+                .stdout;
         assert_eq!(read.trim(), right, "{at}");
     }
 }
@@ -221,12 +223,15 @@ fn lessons_plans_and_piped_commands_are_read_in_every_encoding() {
     let file = home.path().join("d.md");
     for (name, bytes) in encodings(lesson) {
         std::fs::write(&file, &bytes).expect("written");
-        let (exit, output, _) = run(home.path(), &["play", "--check", "d.md"]);
-        assert!(exit == ExitStatus::Failed && !output.contains("1 hold"), "{name}: {output}");
-        let (exit, _, stderr) = run(home.path(), &["play", "--update", "d.md"]);
-        assert_eq!(exit, ExitStatus::Done, "{name}: {stderr}");
-        let (exit, output, _) = run(home.path(), &["play", "--check", "d.md"]);
-        assert_eq!(exit, ExitStatus::Done, "{name}: {output}");
+        let ended = run(home.path(), &["play", "--check", "d.md"]);
+        assert!(
+            ended.exit_status() == ExitStatus::Failed && !ended.stdout.contains("1 hold"),
+            "{name}: {ended:?}"
+        );
+        let ended = run(home.path(), &["play", "--update", "d.md"]);
+        assert_eq!(ended.exit_status(), ExitStatus::Done, "{name}: {ended:?}");
+        let ended = run(home.path(), &["play", "--check", "d.md"]);
+        assert_eq!(ended.exit_status(), ExitStatus::Done, "{name}: {ended:?}");
         // The file still has its original encoding.
         let after = std::fs::read(&file).expect("there");
         assert_eq!(after[..20], bytes[..20], "{name}");
@@ -235,17 +240,17 @@ fn lessons_plans_and_piped_commands_are_read_in_every_encoding() {
     let mut hashes = Vec::new();
     for (name, bytes) in encodings(plan) {
         std::fs::write(home.path().join("plan"), bytes).expect("written");
-        let (exit, output, stderr) = run(home.path(), &["sim", "--plan", "plan"]);
-        assert_eq!(exit, ExitStatus::Done, "{name}: {stderr}");
-        hashes.extend(output.split_whitespace().nth(3).map(str::to_owned));
+        let ended = run(home.path(), &["sim", "--plan", "plan"]);
+        assert_eq!(ended.exit_status(), ExitStatus::Done, "{name}: {ended:?}");
+        hashes.extend(ended.stdout.split_whitespace().nth(3).map(str::to_owned));
     }
     assert!(hashes.len() == 6 && hashes.iter().all(|hash| *hash == hashes[0]), "{hashes:?}");
     for (name, bytes) in encodings("expect alive = 3\nexpect alive != 4\n") {
-        let (exit, output, _) = run_with_stdin(
+        let ended = run_with_stdin(
             home.path(),
             &["up", "--sim", "--seed", "3", "--empty", "--plain"],
             &bytes,
         );
-        assert_eq!(exit, ExitStatus::Done, "{name}: {output}");
+        assert_eq!(ended.exit_status(), ExitStatus::Done, "{name}: {ended:?}");
     }
 }

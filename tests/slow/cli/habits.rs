@@ -1,8 +1,8 @@
 //! What users of Kafka's scripts, kcat and kubectl type: it works, or its error has a command that
 //! does.
 
-use crate::support::child_process::run_with_input;
 use crate::support::cli::{home, run};
+use crate::support::runner::RunToEnd;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{ServerProcess, eventually, isolated_command, kafkarium_command};
 use clap::error::ErrorKind as ClapErrorKind;
@@ -121,9 +121,7 @@ fn run_line(server: &ServerProcess, servers: Option<&str>, line: &str) -> Result
         .replace("GROUP", "billing");
     let mut command = kafkarium_command(server.folder());
     command.envs(servers.map(|servers| ("KAFKARIUM_BOOTSTRAP", servers)));
-    let output = command.args(line.split_whitespace()).output().expect("it starts");
-    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
-    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+    command.args(line.split_whitespace()).run_to_end().into_result()
 }
 
 fn rows(table: &str) -> impl Iterator<Item = (&str, &str)> {
@@ -254,10 +252,8 @@ fn with_another_cluster_on_the_default_port_commands_name_both_and_a_person_choo
     let owners_of = |topic| [&own, &other].map(|server| server.ctl("topic list").contains(topic));
 
     for line in ["topics", "status", "heal", "wait alive = 1"] {
-        let message = |command: &mut std::process::Command| {
-            let output = command.args(line.split(' ')).output().expect("it starts");
-            String::from_utf8(output.stderr).expect("UTF-8")
-        };
+        let message =
+            |command: &mut std::process::Command| command.args(line.split(' ')).run_to_end().stderr;
         let unnamed = message(&mut program());
         assert!(
             [9092, own.port(1)].iter().all(|port| unnamed.contains(&format!(":{port}"))),
@@ -312,16 +308,13 @@ fn open_takes_lessons_plans_and_links_and_other_commands_name_it() {
         ("plan", "run 1s\nexpect alive = 4\n", "alive is 4"),
         ("#v=0.1.0&seed=7&brokers=5", "expect alive = 5\n", "alive is 5"),
     ] {
-        let opened = run_with_input(kafkarium_command(home.path()).args(["open", target]), input);
-        assert!(
-            opened.status.success() && String::from_utf8_lossy(&opened.stdout).contains(expected),
-            "{opened:?}"
-        );
+        let opened = kafkarium_command(home.path()).args(["open", target]).run_with_input(input);
+        assert!(opened.is_success() && opened.stdout.contains(expected), "{opened:?}");
     }
     for args in
         [["replay", "crash.krec"], ["play", "crash.krec"], ["replay", "plan"], ["replay", "lesson"]]
     {
-        let (_, _, message) = run(home.path(), &args);
+        let message = run(home.path(), &args).stderr;
         assert!(message.contains(&format!("`kafkarium open {}`", args[1])), "{message}");
     }
 }

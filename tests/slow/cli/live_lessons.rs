@@ -1,12 +1,13 @@
 //! `play --live`: which lessons it refuses, its warnings, its disks and its page.
 
 use crate::support::cli::{home, run};
+use crate::support::runner::Ended;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{assert_contains, free_ports, kafkarium_command};
 use kafkarium::cli::exit::ExitStatus;
 
 /// Plays a file on real brokers. It has the name of a built-in lesson that is refused.
-fn play_file(source: &str) -> (ExitStatus, String, String) {
+fn play_file(source: &str) -> Ended {
     let home = home();
     let file = home.path().join("leader-epochs.md");
     std::fs::write(&file, source).expect("a file");
@@ -15,15 +16,15 @@ fn play_file(source: &str) -> (ExitStatus, String, String) {
 
 #[test]
 fn a_lesson_that_needs_the_simulator_is_refused_before_any_lesson_starts() {
-    let (exit, out, err) = run(home().path(), &["play", "--live", "cannot-connect", "hot-key"]);
-    assert_eq!((exit, out.as_str()), (ExitStatus::Usage, ""), "{err}");
-    assert_contains(&err, "exact offsets");
-    assert_contains(&err, "`kafkarium play hot-key`");
+    let ended = run(home().path(), &["play", "--live", "cannot-connect", "hot-key"]);
+    assert_eq!((ended.exit_status(), ended.stdout.as_str()), (ExitStatus::Usage, ""), "{ended:?}");
+    assert_contains(&ended.stderr, "exact offsets");
+    assert_contains(&ended.stderr, "`kafkarium play hot-key`");
 }
 
 #[test]
 fn a_file_is_played_with_a_warning_for_each_command_of_the_simulator() {
-    let (_, out, err) =
+    let Ended { stdout: out, stderr: err, .. } =
         play_file("```kafkarium\nrun 1ms\ntopic create t\nplant none\nelect align\n```\n");
     assert_contains(&out, "t is created");
     assert_contains(&err, ".md:4: only the simulator has `plant none`");
@@ -32,13 +33,13 @@ fn a_file_is_played_with_a_warning_for_each_command_of_the_simulator() {
 
 #[test]
 fn a_script_with_a_disk_fault_gets_disks() {
-    let (exit, out, err) = play_file("```kafkarium\ndisk slow 2 20ms\nheal\n```\n");
-    assert_eq!(exit, ExitStatus::Done, "{out}{err}");
+    let ended = play_file("```kafkarium\ndisk slow 2 20ms\nheal\n```\n");
+    assert_eq!(ended.exit_status(), ExitStatus::Done, "{ended:?}");
 }
 
 #[test]
 fn the_error_for_a_number_of_brokers_names_the_field() {
-    let (_, _, err) = play_file("---\nbrokers: 5\n---\n```kafkarium\nkill 5\n```\n");
+    let err = play_file("---\nbrokers: 5\n---\n```kafkarium\nkill 5\n```\n").stderr;
     assert_contains(&err, "write `needs: 5 brokers`");
 }
 

@@ -3,8 +3,8 @@
 //! A script has one command on each line. `>` marks a preparation, whose output is left out, and
 //! standard input follows `<<<`. The snapshots are the transcripts.
 
-use super::records::{Ended, Shell};
-use crate::support::child_process::run_with_input;
+use super::records::Shell;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, assert_contains, eventually};
 use std::path::Path;
 
@@ -27,9 +27,9 @@ fn transcript(script: &str) -> String {
         } else if let Some(preparation) = command.strip_prefix("> ") {
             shell.run(preparation, &input);
         } else {
-            let ended = Ended::from(run_with_input(&mut shell.command(&command), input));
+            let ended = shell.command(&command).run_with_input(input);
             let code = ended.code.expect("an exit code");
-            text += &format!("$ {line}   [{code}]\n{}{}\n", ended.output, stable_messages(&ended));
+            text += &format!("$ {line}   [{code}]\n{}{}\n", ended.stdout, stable_messages(&ended));
         }
     }
     text.replace(&*shell.0.folder().to_string_lossy(), "HOME")
@@ -38,7 +38,7 @@ fn transcript(script: &str) -> String {
 /// Standard error without durations, and with a mark before each line.
 fn stable_messages(ended: &Ended) -> String {
     let mut text = String::new();
-    for line in ended.messages.lines() {
+    for line in ended.stderr.lines() {
         if line.is_empty() || OMITTED_LINES.iter().any(|start| line.starts_with(start)) {
             continue;
         }
@@ -62,7 +62,7 @@ fn lines_with_two_readings() {
 fn a_new_name_that_is_nearly_an_old_one_gets_a_warning() {
     let shell = Shell::new();
     shell.0.ctl("group reset billing-1 t --to 0 --execute");
-    let messages = |group| shell.run(&format!("group reset {group} t --to 0"), "").messages;
+    let messages = |group| shell.run(&format!("group reset {group} t --to 0"), "").stderr;
 
     eventually("the warning", || {
         messages("biling-1").contains("did you mean billing-1?").then_some(())
@@ -77,14 +77,14 @@ fn a_dump_of_decoded_records_names_the_option_that_makes_it_exact() {
     std::fs::write(shell.0.folder().join("id.avsc"), r#""long""#).expect("a file");
     shell.run("produce t --schema-file id.avsc", "700\n");
     assert_contains(
-        &shell.run("consume t --json --schema-file id.avsc", "").messages,
+        &shell.run("consume t --json --schema-file id.avsc", "").stderr,
         "--schema-registry none",
     );
 
     let exact = shell.run("consume t --json --schema-registry none", "");
-    assert!(!exact.messages.contains("warning"), "{exact:?}");
-    shell.run("produce t --format json", &exact.output);
-    assert_eq!(shell.run("consume t --schema-file id.avsc", "").output, "700\n700\n");
+    assert!(!exact.stderr.contains("warning"), "{exact:?}");
+    shell.run("produce t --format json", &exact.stdout);
+    assert_eq!(shell.run("consume t --schema-file id.avsc", "").stdout, "700\n700\n");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn a_copy_warns_if_its_target_will_delete_the_records() {
     let copy = |to| {
         shell
             .run(&format!("copy {servers} {servers} --topics archive --rename archive={to}"), "")
-            .messages
+            .stderr
     };
     assert_contains(&copy("t"), "so it soon deletes the older ones");
     assert!(!copy("new").contains("warning"));

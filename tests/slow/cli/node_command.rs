@@ -2,11 +2,12 @@
 
 use crate::support::cli::run_with_stdin;
 use crate::support::metadata::wait_for_leaders;
+use crate::support::runner::Ended;
 use crate::support::{ServerProcess, assert_contains, eventually, program_path};
 use std::fs;
 
 /// The exit code and the output of `status`, with each broker first in `-b`.
-fn status_in_each_order(server: &ServerProcess) -> Vec<(Option<i32>, String)> {
+fn status_in_each_order(server: &ServerProcess) -> Vec<Ended> {
     let status = |first: u16| {
         let servers =
             [0, 1, 2].map(|index| format!("127.0.0.1:{}", server.port((first + index) % 3 + 1)));
@@ -38,8 +39,9 @@ fn no_command_believes_a_zombie_whichever_broker_comes_first() {
     let others = [2, 3].map(|broker| format!("127.0.0.1:{}", server.port(broker))).join(",");
     wait_for_leaders(&others, "t", |leaders| leaders == [Some(2)]);
 
-    for (code, text) in status_in_each_order(&server) {
-        assert_eq!(code, Some(1), "{text}");
+    for ended in status_in_each_order(&server) {
+        let text = ended.printed();
+        assert_eq!(ended.code, Some(1), "{text}");
         for part in ["broker 1: fenced, but it answers", " 1 under-replicated", "zombie: Broker 1"]
         {
             assert_contains(&text, part);
@@ -50,11 +52,11 @@ fn no_command_believes_a_zombie_whichever_broker_comes_first() {
     let zombie_first = server.bootstrap();
     let successor = format!("127.0.0.1:{}", server.port(2));
     assert_eq!(
-        run_with_stdin(server.folder(), &["produce", "t", "-b", &successor], "acknowledged\n").0,
+        run_with_stdin(server.folder(), &["produce", "t", "-b", &successor], "acknowledged\n").code,
         Some(0)
     );
     let run = |words: &[&str]| {
-        run_with_stdin(server.folder(), &[words, &["-b", &zombie_first]].concat(), "").1
+        run_with_stdin(server.folder(), &[words, &["-b", &zombie_first]].concat(), "").printed()
     };
 
     assert_contains(&run(&["consume", "t"]), "acknowledged");
@@ -78,13 +80,14 @@ fn status_sees_a_leader_that_cannot_commit_before_its_isr_shrinks() {
     server.ctl("produce t --rate 100/s");
     server.ctl("wait high-watermark t-0 > 0 --within 60s");
     eventually("a busy cluster is healthy", || {
-        status_in_each_order(&server).iter().all(|(code, _)| *code == Some(0)).then_some(())
+        status_in_each_order(&server).iter().all(Ended::is_success).then_some(())
     });
 
     server.ctl("link cut 1 2,3");
     server.ctl("produce t --acks 1");
-    for (code, text) in status_in_each_order(&server) {
-        assert_eq!(code, Some(1), "{text}");
+    for ended in status_in_each_order(&server) {
+        let text = ended.printed();
+        assert_eq!(ended.code, Some(1), "{text}");
         assert_contains(&text, "Writes with acks=all wait");
     }
 }
@@ -106,13 +109,15 @@ fn a_node_command_runs_after_the_clusters_name_and_only_with_its_verbs() {
         (&["--operate"], "kill 3\nanother name\n"),
         (&["--operate"], "link cut 1 2\n"),
     ] {
-        let (code, text) = attach(options, lines);
-        assert!(code != Some(0) && verbs().is_empty(), "{lines}: {text}");
+        let ended = attach(options, lines);
+        let text = ended.printed();
+        assert!(ended.code != Some(0) && verbs().is_empty(), "{lines}: {text}");
     }
 
-    let (code, text) =
+    let ended =
         attach(&["--operate"], &format!("kill 3\n{address}\nwait alive = 2 --within 60s\n"));
-    assert_eq!((code, verbs().as_str()), (Some(0), "kill 3\n"), "{text}");
+    let text = ended.printed();
+    assert_eq!((ended.code, verbs().as_str()), (Some(0), "kill 3\n"), "{text}");
     assert_contains(&text, "These faults are still active");
     server.ctl("expect alive = 2");
 }
@@ -130,8 +135,9 @@ fn a_restart_waits_for_its_broker_although_another_replica_is_missing() {
     let words = ["attach", "--plain", "--operate", "-b", &address, "--node-command", &command];
     let lines =
         format!("wait alive = 2 --within 60s\nrestart 2\n{address}\nexpect isr t-0 = 1,2\n");
-    let (code, text) = run_with_stdin(server.folder(), &words, &lines);
-    assert!(code == Some(0) && !text.contains("warning"), "{text}");
+    let ended = run_with_stdin(server.folder(), &words, &lines);
+    let text = ended.printed();
+    assert!(ended.code == Some(0) && !text.contains("warning"), "{text}");
 }
 
 #[test]
@@ -150,8 +156,9 @@ fn a_node_command_that_fails_is_reported_and_the_console_continues() {
     let lines =
         format!("wait alive = 3 --within 60s\nkill 2\n{address}\nexpect controller != none\n");
 
-    let (code, text) = run_with_stdin(server.folder(), &words, &lines);
-    assert_eq!(code, Some(1), "{text}");
+    let ended = run_with_stdin(server.folder(), &words, &lines);
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(1), "{text}");
     assert_contains(&text, "no route to kill 2");
     assert_contains(&text, "controller is ");
 }
@@ -165,8 +172,9 @@ fn a_lesson_plays_on_an_attached_cluster_and_leaves_it_as_it_was() {
     let command = node_command(&server, "{verb} {id}");
 
     let words = ["play", "demo.md", "--attached", "-b", &address, "--node-command", &command];
-    let (code, text) = run_with_stdin(server.folder(), &words, &format!("{address}\n"));
-    assert_eq!(code, Some(0), "{text}");
+    let ended = run_with_stdin(server.folder(), &words, &format!("{address}\n"));
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
     assert_eq!(
         fs::read_to_string(server.folder().join("verbs")).expect("it has run"),
         "kill 3\nstart 3\n"

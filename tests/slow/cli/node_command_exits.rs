@@ -167,8 +167,13 @@ fn a_broker_is_healed_although_the_command_that_killed_it_has_failed() {
     fixture.write_lesson(WAITING_LESSON);
 
     let words = fixture.arguments(&["play", "demo.md", "--attached", "--check"]);
-    let (code, text) = run_with_stdin(fixture.server.folder(), &words, "");
-    assert_eq!((code, fixture.read("verbs").as_str()), (Some(1), "kill 3\nstart 3\n"), "{text}");
+    let ended = run_with_stdin(fixture.server.folder(), &words, "");
+    let text = ended.printed();
+    assert_eq!(
+        (ended.code, fixture.read("verbs").as_str()),
+        (Some(1), "kill 3\nstart 3\n"),
+        "{text}"
+    );
     fixture.server.ctl("expect alive = 3");
 }
 

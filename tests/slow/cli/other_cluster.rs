@@ -3,8 +3,9 @@
 
 use super::habits::{DEFAULT_PORT, reserve_default_port};
 use crate::support::attached::{attach_to, run_line};
-use crate::support::child_process::{ChildProcess, OutputInTime, join_in_time, run_with_input};
+use crate::support::child_process::{ChildProcess, join_in_time};
 use crate::support::cli::home;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::terminal::PtyTerminal;
 use crate::support::{ServerProcess, assert_contains, eventually, free_ports, kafkarium_command};
 use kafkarium_attached::{AttachedBackend, ChangePermission};
@@ -167,7 +168,7 @@ fn assert_spared(bystander: &Tunnel, home: &Path, line: &str, namings: &[&str]) 
         };
 
         // It serves as a record, a password and a command.
-        run_with_input(&mut command, "topic create piped\n");
+        command.run_with_input("topic create piped\n");
         assert_eq!(bystander.changes(), [""; 0], "{line} with {naming}");
     }
 }
@@ -184,9 +185,7 @@ fn no_verb_for_a_simulated_cluster_changes_the_one_on_its_reported_port() {
     let _simulator =
         ChildProcess::spawn(program().args(up).stdin(Stdio::piped()).stdout(Stdio::null()));
     let succeeds = |line: &str| {
-        let output =
-            program().env("KAFKARIUM_SOCKET", "control").args(line.split(' ')).output_in_time();
-        output.expect("it starts").status.success()
+        program().env("KAFKARIUM_SOCKET", "control").args(line.split(' ')).run_to_end().is_success()
     };
     eventually("the simulator", || succeeds("ctl topic create invoices").then_some(()));
     assert!(succeeds("topics delete invoices") && !succeeds("ctl topic describe invoices"));
@@ -261,7 +260,7 @@ fn writers_and_members_end_with_an_error_when_the_tunnel_leads_to_another_cluste
     let production = tunnel.point_at_new_cluster();
     for (line, mut client) in lines.iter().zip(clients) {
         let status = eventually(line, || client.exit_status());
-        let message = String::from_utf8(client.wait_output().stderr).expect("UTF-8");
+        let message = Ended::from(client.wait_output()).stderr;
         assert!(!status.success() && message.contains("another cluster"), "{line}: {message}");
     }
     assert_eq!(tunnel.changes(), [""; 0]);

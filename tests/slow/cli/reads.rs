@@ -1,7 +1,8 @@
 //! Reads behind a full pipe, while their topic grows, loses records, or is created again.
 
-use super::records::{Ended, Shell};
-use crate::support::child_process::{ChildProcess, OutputInTime};
+use super::records::Shell;
+use crate::support::child_process::ChildProcess;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{assert_contains, eventually};
 use rustix::process::Signal;
 
@@ -31,9 +32,9 @@ fn a_read_prints_the_rest_up_to_its_first_end_and_names_the_gap() {
     shell.0.ctl("topic delete-records t-0 --before 3990");
     for (reader, line, code) in readers {
         let ended = Ended::from(reader.wait_output());
-        assert_eq!(ended.code, Some(code), "{line}: {}", ended.messages);
-        assert_eq!(ended.messages.matches("to 3989 of t-0 were deleted").count(), 1, "{line}");
-        assert_contains(ended.output.lines().last().expect("records"), "record 3999 ");
+        assert_eq!(ended.code, Some(code), "{line}: {}", ended.stderr);
+        assert_eq!(ended.stderr.matches("to 3989 of t-0 were deleted").count(), 1, "{line}");
+        assert_contains(ended.stdout.lines().last().expect("records"), "record 3999 ");
     }
 }
 
@@ -51,8 +52,8 @@ fn a_topic_that_is_created_again_is_followed_from_its_beginning() {
     reader.signal(Signal::CONT);
 
     let ended = Ended::from(reader.wait_output());
-    assert_eq!((ended.code, ended.output.as_str()), (Some(0), "a\nc\nd\ne\n"));
-    assert_contains(&ended.messages, "the topic t was deleted and created again");
+    assert_eq!((ended.code, ended.stdout.as_str()), (Some(0), "a\nc\nd\ne\n"));
+    assert_contains(&ended.stderr, "the topic t was deleted and created again");
 }
 
 #[test]
@@ -61,14 +62,14 @@ fn a_member_behind_a_full_pipe_commits_exactly_what_it_has_printed() {
     shell.run("produce t --file numbers", "");
     let mut member = start_reading(&shell, "consume t --group g");
     eventually("a commit while the pipe is full", || {
-        let offsets = Ended::from(shell.command("group export g").output_in_time().ok()?).output;
+        let offsets = shell.command("group export g").run_to_end().stdout;
         let committed: u64 = offsets.trim().strip_prefix("t,0,")?.parse().ok()?;
         (committed > 0).then_some(())
     });
 
     member.stop(Signal::INT);
-    let first = Ended::from(member.wait_output()).output;
-    let rest = shell.run("consume t --group g", "").output;
+    let first = Ended::from(member.wait_output()).stdout;
+    let rest = shell.run("consume t --group g", "").stdout;
     let all = std::fs::read_to_string(shell.0.folder().join("numbers")).expect("the input");
     assert!(!rest.is_empty() && first + &rest == all);
 }
@@ -77,5 +78,5 @@ fn a_member_behind_a_full_pipe_commits_exactly_what_it_has_printed() {
 fn a_read_that_follows_ends_at_a_transaction_marker() {
     let shell = Shell::new();
     shell.run("sql \"insert into t (value) values ('a')\"", "");
-    assert_eq!(shell.run("consume t --follow --until 2", "").output, "a\n");
+    assert_eq!(shell.run("consume t --follow --until 2", "").stdout, "a\n");
 }

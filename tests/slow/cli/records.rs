@@ -1,28 +1,14 @@
 //! `produce` and `consume` in a shell: which input they read, where they run, and what their exit
 //! codes promise.
 
-use crate::support::child_process::{ChildProcess, run_with_input};
+use crate::support::child_process::ChildProcess;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, assert_contains, eventually, kafkarium_command};
 use rustix::process::Signal;
 use std::fs::File;
 use std::io::{self, Seek};
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Command, Output, Stdio};
-
-/// The exit code, output and messages of a command.
-#[derive(Debug)]
-pub(super) struct Ended {
-    pub(super) code: Option<i32>,
-    pub(super) output: String,
-    pub(super) messages: String,
-}
-
-impl From<Output> for Ended {
-    fn from(Output { status, stdout, stderr }: Output) -> Ended {
-        let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
-        Ended { code: status.code(), output: text(stdout), messages: text(stderr) }
-    }
-}
+use std::process::{Command, Stdio};
 
 /// A shell in the folder of a cluster that has the topic `t`. The control socket is `control`.
 pub(super) struct Shell(pub(super) ServerProcess);
@@ -46,7 +32,7 @@ impl Shell {
 
     /// Runs a command that has to succeed, with input in a pipe.
     pub(super) fn run(&self, line: &str, input: &str) -> Ended {
-        let ended = Ended::from(run_with_input(&mut self.command(line), input));
+        let ended = self.command(line).run_with_input(input);
         assert_eq!(ended.code, Some(0), "{line}: {ended:?}");
         ended
     }
@@ -65,7 +51,7 @@ impl Shell {
 #[test]
 fn piped_input_is_written_also_with_a_socket_and_as_tombstones() {
     let shell = Shell::new();
-    let reply = shell.run("produce t --socket control -o json", "apple\npear\n").output;
+    let reply = shell.run("produce t --socket control -o json", "apple\npear\n").stdout;
     assert_contains(&reply, r#""ok":true,"text":"Sent 2 records"#);
     assert_eq!(shell.last_record(), "t-0@1 pear");
 
@@ -90,9 +76,9 @@ fn generated_records_leave_standard_input_alone_and_warn() {
             ChildProcess::spawn(shell.command(line).stdin(input.try_clone().expect("a copy")));
         let ended = Ended::from(child.wait_output());
         assert_eq!((ended.code, input.stream_position().ok()), (Some(0), Some(0)), "{line}");
-        assert_eq!(ended.messages.matches("standard input is not read").count(), 1, "{line}");
+        assert_eq!(ended.stderr.matches("standard input is not read").count(), 1, "{line}");
 
-        assert!(!shell.run(line, "").messages.contains("standard input"), "{line}");
+        assert!(!shell.run(line, "").stderr.contains("standard input"), "{line}");
     }
 }
 
@@ -105,7 +91,7 @@ fn an_ignored_option_is_named() {
         ("produce t --name shop", "--name has no effect"),
         ("consume t -o json --with key", "--with has no effect"),
     ] {
-        assert_contains(&shell.run(line, "").messages, warning);
+        assert_contains(&shell.run(line, "").stderr, warning);
     }
 }
 
@@ -118,11 +104,11 @@ fn a_topic_can_have_the_name_of_a_subcommand() {
     shell.0.ctl("topic create stop --partitions 1");
     shell.run("produce stop", "apple\n");
     shell.run("produce stop --value pear --socket control", "");
-    assert_eq!(shell.run("consume stop", "").output, "apple\npear\n");
+    assert_eq!(shell.run("consume stop", "").stdout, "apple\npear\n");
 
-    assert_eq!(shell.run("consume slow worker 5/s", "").output, "worker is slow\n");
-    assert_eq!(shell.run("consume stop --socket control", "").output, "stopped worker\n");
-    assert_contains(&shell.run("produce stop shop", "").output, "stopped shop");
+    assert_eq!(shell.run("consume slow worker 5/s", "").stdout, "worker is slow\n");
+    assert_eq!(shell.run("consume stop --socket control", "").stdout, "stopped worker\n");
+    assert_contains(&shell.run("produce stop shop", "").stdout, "stopped shop");
 }
 
 #[test]
@@ -134,8 +120,8 @@ fn ctrl_c_in_the_middle_of_a_file_is_a_failure() {
 
     let ended = Ended::from(child.wait_output());
     assert_eq!(ended.code, Some(1), "{ended:?}");
-    assert_contains(&ended.messages, " of the first ");
-    assert_contains(&ended.messages, "the rest of the input is not sent");
+    assert_contains(&ended.stderr, " of the first ");
+    assert_contains(&ended.stderr, "the rest of the input is not sent");
 }
 
 #[test]
@@ -152,7 +138,7 @@ fn after_sigterm_both_jobs_report_how_far_they_got() {
         child.signal(Signal::TERM);
         let ended = Ended::from(child.wait_output());
         assert_eq!(ended.code, Some(1), "{ended:?}");
-        assert_contains(&ended.messages, progress);
+        assert_contains(&ended.stderr, progress);
     }
 }
 
@@ -183,7 +169,7 @@ fn a_closed_output_hides_no_unfinished_work() {
     let shell = Shell::new();
     let ended = shell.run_unread("produce t --file numbers --rate 20/s -o json");
     assert_eq!(ended.code, Some(1), "{ended:?}");
-    assert_contains(&ended.messages, "standard output was closed");
+    assert_contains(&ended.stderr, "standard output was closed");
 
     shell.run("produce t -n 300 --size 1KiB", "");
     for (line, code) in [
@@ -195,14 +181,14 @@ fn a_closed_output_hides_no_unfinished_work() {
     ] {
         assert_eq!(shell.run_unread(line).code, Some(code), "{line}");
     }
-    assert_eq!(shell.run("consume t --group unread -n 1", "").output, "0\n");
+    assert_eq!(shell.run("consume t --group unread -n 1", "").stdout, "0\n");
 
     shell.0.ctl("topic create again --partitions 1");
     assert_eq!(shell.run_unread("resend t --to again -o json").code, Some(0));
-    let sent = shell.run("consume t", "").output;
+    let sent = shell.run("consume t", "").stdout;
     // The coordinator writes the markers of the last transaction after its response.
     let resent = eventually("the last transaction", || {
-        let read = shell.run("consume again --read-committed", "").output;
+        let read = shell.run("consume again --read-committed", "").stdout;
         (read.len() >= sent.len()).then_some(read)
     });
     assert_eq!(resent, sent);
@@ -219,6 +205,6 @@ fn a_write_warns_of_a_partitioner_that_places_keys_elsewhere() {
     ] {
         std::fs::write(shell.0.folder().join("client.conf"), setting).expect("a file");
         let line = format!("{line} -b {} --command-config client.conf", shell.0.bootstrap());
-        assert_eq!(shell.run(&line, "").messages.contains("murmur2"), warns, "{setting}: {line}");
+        assert_eq!(shell.run(&line, "").stderr.contains("murmur2"), warns, "{setting}: {line}");
     }
 }

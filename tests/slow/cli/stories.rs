@@ -1,6 +1,7 @@
 //! Scripts for a talk: the well-known failover stories, recordings and screenshots.
 
 use crate::support::cli::run_with_stdin;
+use crate::support::runner::Ended;
 use crate::support::{ServerProcess, env_number, eventually, on_all_cores};
 use std::fs;
 
@@ -21,7 +22,7 @@ fn script(header: &str, commands: &str) -> String {
 }
 
 /// The exit code and the output of `play --check`.
-fn check(header: &str, commands: &str) -> (Option<i32>, String) {
+fn check(header: &str, commands: &str) -> Ended {
     let home = tempfile::tempdir().expect("a folder");
     fs::write(home.path().join("story.md"), script(header, commands)).expect("written");
     run_with_stdin(home.path(), &["play", "--check", "story.md"], "")
@@ -39,16 +40,18 @@ fn each_story_is_short_and_holds_alone_on_other_seeds() {
         for seed in 1..=env_number("STORY_SEEDS", 1) {
             let header =
                 format!("seed: {seed}\ndedicated-controllers: {}", lesson.dedicated_controllers);
-            let (code, text) = check(&header, &commands.join("\n"));
-            assert_eq!(code, Some(0), "{title}: {text}");
+            let ended = check(&header, &commands.join("\n"));
+            let text = ended.printed();
+            assert_eq!(ended.code, Some(0), "{title}: {text}");
         }
     });
 }
 
 #[test]
 fn a_script_fails_if_the_rule_that_it_expects_to_break_holds() {
-    let (code, text) = check("seed: 1", "run 1s\nexpect broken");
-    assert!(code == Some(1) && text.contains("expect broken"), "{text}");
+    let ended = check("seed: 1", "run 1s\nexpect broken");
+    let text = ended.printed();
+    assert!(ended.code == Some(1) && text.contains("expect broken"), "{text}");
 }
 
 #[test]
@@ -61,8 +64,9 @@ kill 1
 start 2
 wait leader t-0 = 2 --within 30s
 expect log-end t-0 on 2 = 0";
-    let (code, text) = check("dedicated-controllers: 1", commands);
-    assert_eq!(code, Some(0), "{text}");
+    let ended = check("dedicated-controllers: 1", commands);
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
 }
 
 #[test]
@@ -76,17 +80,17 @@ fn a_script_is_recorded_without_a_terminal_and_writes_only_where_it_is_told() {
         run_with_stdin(home.path(), &[&["play", "story.md"], options].concat(), "")
     };
     let read = |file: &str| fs::read_to_string(home.path().join(file)).expect(file);
-    assert_eq!(play("dead.svg", &["--record=story.cast"]).0, Some(0));
+    assert_eq!(play("dead.svg", &["--record=story.cast"]).code, Some(0));
     let events: Vec<serde_json::Value> =
         read("story.cast").lines().map(|line| line.parse().expect("JSON")).collect();
     assert!(events.iter().any(|event| event[2].as_str().is_some_and(|text| text.contains('✕'))));
     assert!(!home.path().join("dead.svg").exists());
 
-    assert_eq!(play("dead.svg", &["--record=story.svg", "--screenshots=slides"]).0, Some(0));
+    assert_eq!(play("dead.svg", &["--record=story.svg", "--screenshots=slides"]).code, Some(0));
     assert!(read("story.svg").contains("&lt;b") && !read("story.svg").contains("<b>"));
     assert!(read("slides/dead.svg").contains('✕'));
 
-    assert_ne!(play("../dead.svg", &["--screenshots=slides"]).0, Some(0));
+    assert_ne!(play("../dead.svg", &["--screenshots=slides"]).code, Some(0));
     assert!(!home.path().join("dead.svg").exists());
 }
 
@@ -96,12 +100,13 @@ fn a_picture_has_its_caption_and_nothing_of_the_console() {
     let source = "Look. The **leader dies** now.\n\n```kafkarium\ntopic create t --assignment 1:2:3\nkill 1\nrun 1s\nscreenshot a.txt\n```\n";
     fs::write(home.path().join("talk.md"), source).expect("written");
     let slide = |options: &[&str]| {
-        let (code, text) = run_with_stdin(
+        let ended = run_with_stdin(
             home.path(),
             &[&["play", "talk.md", "--screenshots=."], options].concat(),
             "",
         );
-        assert_eq!(code, Some(0), "{text}");
+        let text = ended.printed();
+        assert_eq!(ended.code, Some(0), "{text}");
         fs::read_to_string(home.path().join("a.txt")).expect("a slide")
     };
 
@@ -125,15 +130,17 @@ fn an_option_of_play_applies_or_is_refused() {
     let play =
         |options: &[&str]| run_with_stdin(home.path(), &[&["play", "a.md"], options].concat(), "");
 
-    let (code, text) = play(&["--check", "--seeds", "12"]);
-    assert!(code == Some(1) && text.contains(" of 12 seeds"), "{text}");
+    let ended = play(&["--check", "--seeds", "12"]);
+    let text = ended.printed();
+    assert!(ended.code == Some(1) && text.contains(" of 12 seeds"), "{text}");
     for (options, hint) in [
         (&["--record=a.gif"][..], "agg"),
         (&["--size=80x24"], "--size"),
         (&["--check", "--record=a.cast"], "--record"),
     ] {
-        let (code, text) = play(options);
-        assert!(code == Some(2) && text.contains(hint), "{text}");
+        let ended = play(options);
+        let text = ended.printed();
+        assert!(ended.code == Some(2) && text.contains(hint), "{text}");
     }
 }
 
@@ -145,8 +152,9 @@ fn only_a_producer_with_several_requests_in_flight_reorders_records() {
              run 1s\nfail Produce NOT_ENOUGH_REPLICAS --count 2\nrun 2s\nkill leader of t-0\nrun 8s\nproduce stop\nrun 2s\n\
              expect {condition}\nexpect lost = 0\nexpect readable > 500\n! produce t --max-in-flight 2"
         );
-        let (code, text) = check("seed: 1", &commands);
-        assert_eq!(code, Some(0), "{text}");
+        let ended = check("seed: 1", &commands);
+        let text = ended.printed();
+        assert_eq!(ended.code, Some(0), "{text}");
     }
 }
 
@@ -156,8 +164,9 @@ fn if_not_exists_keeps_the_topic_that_exists() {
 ! topic create t --assignment 3
 topic create t --assignment 3 --if-not-exists
 wait leader t-0 = 2";
-    let (code, text) = check("seed: 1", commands);
-    assert_eq!(code, Some(0), "{text}");
+    let ended = check("seed: 1", commands);
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
 }
 
 #[test]
@@ -178,8 +187,9 @@ wait isr p-0 = 1,2
 stop 1
 run 1s
 expect lost = 0";
-    let (code, text) = check("seed: 1", commands);
-    assert_eq!(code, Some(0), "{text}");
+    let ended = check("seed: 1", commands);
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
 }
 
 #[test]
@@ -199,8 +209,9 @@ topic delete-records p-0
 stop 2
 run 1s
 expect lost = 1";
-    let (code, text) = check("seed: 1", commands);
-    assert_eq!(code, Some(0), "{text}");
+    let ended = check("seed: 1", commands);
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
 }
 
 #[test]
@@ -211,7 +222,7 @@ fn commands_for_any_cluster_take_brokers_by_their_role() {
     let execute = |words: &[&str]| {
         run_with_stdin(server.folder(), &[words, &["-b", &server.bootstrap()]].concat(), "")
     };
-    let (code, text) = execute(&[
+    let ended = execute(&[
         "config",
         "alter",
         "broker",
@@ -219,14 +230,16 @@ fn commands_for_any_cluster_take_brokers_by_their_role() {
         "--set",
         "message.max.bytes=777777",
     ]);
-    assert!(code == Some(0) && text.contains("broker 2: 1 setting changed"), "{text}");
+    let text = ended.printed();
+    assert!(ended.code == Some(0) && text.contains("broker 2: 1 setting changed"), "{text}");
     eventually("the setting", || {
         server.ctl("config describe broker rack b").contains("777777").then_some(())
     });
     assert!(!server.ctl("config describe broker follower of t-0").contains("777777"));
 
-    let (code, text) = execute(&["reassign", "start", "t-0", "--to", "rack c,follower of t-0"]);
-    assert_eq!(code, Some(0), "{text}");
+    let ended = execute(&["reassign", "start", "t-0", "--to", "rack c,follower of t-0"]);
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
     server.ctl("wait replicas t-0 = 3,1 --within 60s");
 }
 
@@ -237,9 +250,10 @@ fn slides_have_captions_keep_their_scale_and_report_a_loss() {
                     screenshot before.txt All is well.\nlink cut 2 1,3\nrun 300ms\nkill 2\nrun 1500ms\n\
                     screenshot after.txt\nfocus quorum\nscreenshot quorum.svg";
     fs::write(home.path().join("story.md"), script("seed: 1", commands)).expect("written");
-    let (code, text) =
+    let ended =
         run_with_stdin(home.path(), &["play", "story.md", "--picture", "--screenshots=slides"], "");
-    assert_eq!(code, Some(0), "{text}");
+    let text = ended.printed();
+    assert_eq!(ended.code, Some(0), "{text}");
 
     let read = |file: &str| fs::read_to_string(home.path().join("slides").join(file)).expect(file);
     let [before, after, quorum] = ["before.txt", "after.txt", "quorum.svg"].map(read);
@@ -260,12 +274,13 @@ fn a_log_has_no_values_if_they_would_not_fit_on_a_later_slide() {
             "focus scene t\ntopic create t --assignment 2:3:1\nproduce t --value lamp\nscreenshot first.txt\nproduce t --count {later}"
         );
         fs::write(home.path().join("story.md"), script("seed: 1", &commands)).expect("written");
-        let (code, text) = run_with_stdin(
+        let ended = run_with_stdin(
             home.path(),
             &["play", "story.md", "--picture", "--screenshots=slides"],
             "",
         );
-        assert_eq!(code, Some(0), "{text}");
+        let text = ended.printed();
+        assert_eq!(ended.code, Some(0), "{text}");
 
         let slide = fs::read_to_string(home.path().join("slides/first.txt")).expect("a slide");
         assert_eq!(slide.contains("lamp"), has_values, "{slide}");
@@ -278,17 +293,20 @@ fn a_suspended_leader_is_resumed_by_its_role() {
         let commands = format!(
             "topic create t --assignment 2:3:1\nrun 1s\nsuspend leader of t-0\nrun 1s\nresume {role}\nrun 1s\nexpect epoch t-0 = 0"
         );
-        let (code, text) = check("timing: kafka", &commands);
-        assert_eq!(code, Some(0), "{text}");
+        let ended = check("timing: kafka", &commands);
+        let text = ended.printed();
+        assert_eq!(ended.code, Some(0), "{text}");
     }
 }
 
 #[test]
 fn a_false_count_names_its_partitions() {
     let commands = "topic create t --assignment 2:3:1\nconsume t --group g --name c\nrun 1s\nstop 3\nexpect under-replicated = 1";
-    let (code, text) = check("seed: 1", commands);
+    let ended = check("seed: 1", commands);
+    let text = ended.printed();
     assert!(
-        code == Some(1) && text.contains("is 51 (t-0, and 50 of internal topics, which count too)"),
+        ended.code == Some(1)
+            && text.contains("is 51 (t-0, and 50 of internal topics, which count too)"),
         "{text}"
     );
 }
@@ -297,10 +315,11 @@ fn a_false_count_names_its_partitions() {
 fn a_named_file_is_checked_on_real_brokers() {
     let home = tempfile::tempdir().expect("a folder");
     fs::write(home.path().join("story.md"), script("seed: 1", "kill 7")).expect("written");
-    let (code, text) = run_with_stdin(
+    let ended = run_with_stdin(
         home.path(),
         &["play", "--check", "--live", "--timing=tolerant", "story.md"],
         "",
     );
-    assert!(code == Some(1) && text.contains("0 passed, 1 failed"), "{text}");
+    let text = ended.printed();
+    assert!(ended.code == Some(1) && text.contains("0 passed, 1 failed"), "{text}");
 }

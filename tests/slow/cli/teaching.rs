@@ -43,9 +43,9 @@ fn a_served_incident_shows_its_symptom_to_an_attached_class() {
     );
     let servers =
         text.split("-b ").nth(1).and_then(|rest| rest.split('`').next()).expect("the addresses");
-    let (_, status) = run_with_stdin(home.path(), &["status", "-b", servers], "");
+    let status = run_with_stdin(home.path(), &["status", "-b", servers], "").printed();
     assert!(status.contains("1 without a leader"), "{status}");
-    let (_, page) = run_with_stdin(home.path(), &["attach", "-b", servers], "hint\n");
+    let page = run_with_stdin(home.path(), &["attach", "-b", servers], "hint\n").printed();
     assert!(
         page.contains("Checkout writes to the topic") && page.contains("Hint 1 of 2"),
         "{page}"

@@ -2,6 +2,7 @@
 
 use crate::support::child_process::ChildProcess;
 use crate::support::metadata::wait_for_leaders;
+use crate::support::runner::RunToEnd;
 use crate::support::{ServerProcess, eventually, kafkarium_command, timeout_error_with};
 use std::fs::{self, File};
 use std::process::Stdio;
@@ -54,8 +55,7 @@ fn commands_name_the_partition_without_a_leader() {
             "--within",
             timeout,
         ]);
-        let output = command.output().expect("it starts");
-        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-        if output.status.success() { Ok(stderr) } else { Err(stderr) }
+        let ended = command.run_to_end();
+        if ended.is_success() { Ok(ended.stderr) } else { Err(ended.stderr) }
     });
 }

@@ -3,10 +3,11 @@
 //!
 //! Every step waits for text on the screen; nothing sleeps.
 
-use crate::support::child_process::{ChildProcess, OutputInTime};
+use crate::support::child_process::ChildProcess;
 use crate::support::console::demo::{
     isr_of, leader_of, up_command, wait_for_leader, wait_until_healthy,
 };
+use crate::support::runner::RunToEnd;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{eventually, kafkarium_command};
 use std::process::Stdio;
@@ -92,8 +93,8 @@ fn a_topic_is_queried_with_sql() {
     eventually("a payment", || {
         let mut consume = kafkarium_command(home.path());
         consume.args(["ctl", "--socket=control", "consume", "payments", "--max=1"]);
-        let output = consume.output_in_time().expect("it starts");
-        output.stdout.starts_with(b"payments-").then_some(())
+        let output = consume.run_to_end();
+        output.stdout.starts_with("payments-").then_some(())
     });
     terminal.keys("5/payments");
     terminal.keys("\r");

@@ -3,6 +3,7 @@
 
 use crate::support::console::lesson::LessonConsole;
 use crate::support::kafkarium_command;
+use crate::support::runner::RunToEnd;
 use kafkarium_lessons::parse_lesson;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::plain::lesson::{format_correct_answer, format_lesson_part};
@@ -133,12 +134,9 @@ fn a_handout_has_every_word_as_text() {
     let home = tempfile::tempdir().expect("a folder");
     let (file, words) = file_and_words(&BLOCKS.join("\n\n"));
     std::fs::write(home.path().join("a.md"), file).expect("a file");
-    let output = kafkarium_command(home.path())
-        .args(["handout", "a.md"])
-        .current_dir(&home)
-        .output()
-        .expect("it runs");
-    let page = String::from_utf8(output.stdout).expect("text");
+    let output =
+        kafkarium_command(home.path()).args(["handout", "a.md"]).current_dir(&home).run_to_end();
+    let page = output.stdout;
     assert_has_words("the handout", &page, &words);
     assert!(
         page.contains("<table>") && page.contains("<ol start=\"8\">") && !page.contains("<w"),

@@ -34,8 +34,9 @@ fn the_same_lines_give_the_same_run_whenever_they_arrive() {
     let mut delayed = start_simulated(home.path(), &[]);
 
     // The first process gets its lines after the whole run of the second.
-    let (code, early) = run_with_stdin(home.path(), &SIMULATED, script);
-    assert_eq!(code, Some(0), "{early}");
+    let ended = run_with_stdin(home.path(), &SIMULATED, script);
+    let early = ended.printed();
+    assert_eq!(ended.code, Some(0), "{early}");
     delayed.stdin.take().expect("a pipe").write_all(script.as_bytes()).expect("it reads");
     let late = await_output(home.path(), "Left.");
 
@@ -67,7 +68,8 @@ fn the_clock_starts_after_a_line_the_end_of_the_input_or_a_request() {
 fn the_first_line_finds_the_topics_and_the_group_of_the_demo() {
     let args = ["--port", "0", "--ephemeral", "--timing", "tolerant"];
     let script = "expect members orders-app >= 1\nkill leader of orders-0\n";
-    let (code, output) = run_with_stdin(home().path(), &args, script);
-    assert_eq!(code, Some(0), "{output}");
+    let ended = run_with_stdin(home().path(), &args, script);
+    let output = ended.printed();
+    assert_eq!(ended.code, Some(0), "{output}");
     assert!(!output.contains("There is no partition"), "{output}");
 }

@@ -1,10 +1,10 @@
 //! A beginner's traffic in the console: slow loads, members of groups, and a topic with a schema.
 
 use crate::support::attached::{attach, execute_ok};
-use crate::support::child_process::OutputInTime;
 use crate::support::console::demo::up_command;
 use crate::support::console::simulated::SimulatedConsole;
 use crate::support::console::{assert_shows, dark};
+use crate::support::runner::RunToEnd;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{eventually, free_ports, kafkarium_command};
 use kafkarium_attached::AttachedBackend;
@@ -91,9 +91,8 @@ fn the_form_encodes_with_the_schema_of_the_registry_and_the_viewer_marks_plain_t
         .args(["schemas", "register", "parts-value"])
         .arg(schema)
         .arg(format!("--schema-registry=http://127.0.0.1:{port}"))
-        .output_in_time()
-        .expect("it starts");
-    assert!(registered.status.success(), "{registered:?}");
+        .run_to_end();
+    assert!(registered.is_success(), "{registered:?}");
 
     terminal.keys("5/parts\rb");
     terminal.wait_for_text("not Avro plain");

@@ -5,10 +5,11 @@
 
 use super::compaction::compact_without_checksums;
 use super::run;
-use crate::support::child_process::{ChildProcess, run_with_input};
+use crate::support::child_process::ChildProcess;
 use crate::support::contents::{client_config, read_contents};
 use crate::support::metadata::wait_for_topic_deletion;
 use crate::support::projects::{run_project, write_project};
+use crate::support::runner::RunToEnd;
 use crate::support::{
     ServerProcess, SimulatedDisk, TIMEOUT, env_number, eventually, free_ports, kafkarium_command,
     open_data_dir, start_live_cluster, sweep_size, tolerant_flags,
@@ -366,17 +367,16 @@ impl FolderRun {
         };
 
         let lines = "wait under-replicated = 0 --within 60s\nconfig describe broker 1 --all\n";
-        let output = run_with_input(
-            command().args(["up", "--plain", "--compose=guest"]).args(tolerant_flags()),
-            lines,
-        );
-        let is_withheld =
-            String::from_utf8_lossy(&output.stdout).contains("log.retention.hours = 168");
-        assert!(output.status.success() && is_withheld, "{output:?}");
+        let output = command()
+            .args(["up", "--plain", "--compose=guest"])
+            .args(tolerant_flags())
+            .run_with_input(lines);
+        let is_withheld = output.stdout.contains("log.retention.hours = 168");
+        assert!(output.is_success() && is_withheld, "{output:?}");
 
         let output =
-            run_with_input(command().args(["data", "reset", "--yes", "--compose=guest"]), "");
-        assert_eq!(output.status.code(), Some(2), "{output:?}");
+            command().args(["data", "reset", "--yes", "--compose=guest"]).run_with_input("");
+        assert_eq!(output.code, Some(2), "{output:?}");
     }
 
     /// Opens the console as the README does, and deletes the topics that the demo has created.
@@ -388,11 +388,9 @@ impl FolderRun {
         command
             .args(["up", "--plain", "--port", &self.server.port(1).to_string()])
             .args(tolerant_flags());
-        let output = run_with_input(
-            &mut command,
-            format!("wait acked > 50 --within 60s\nproduce stop\n{deletions}"),
-        );
-        assert!(output.status.success(), "{output:?}");
+        let output = command
+            .run_with_input(format!("wait acked > 50 --within 60s\nproduce stop\n{deletions}"));
+        assert!(output.is_success(), "{output:?}");
     }
 
     /// The brokers run in this process, because a real small disk needs privileges.

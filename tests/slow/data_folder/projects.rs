@@ -31,8 +31,10 @@ fn the_default_folder_of_an_earlier_version_stays_shared_and_keeps_its_records()
         );
         assert_eq!(printed.matches("warning: all compose projects share").count(), 1, "{printed}");
     }
-    assert!(run(home, "data reset --yes --compose shop", "").1.contains("without --compose"));
-    assert_eq!(run(home, "data reset --yes", "").0, 0);
+    assert!(
+        run(home, "data reset --yes --compose shop", "").printed().contains("without --compose")
+    );
+    assert_eq!(run(home, "data reset --yes", "").exit_code(), 0);
     assert!(run_project(home, "shop", "status").contains("compose-projects/shop-"));
 }
 
@@ -56,6 +58,6 @@ fn a_start_names_what_an_edited_file_does_not_change() {
     }
 
     write_project(home, "logs", "");
-    assert_eq!(run(home, "data reset --yes --data data --compose logs", "").0, 2);
-    assert_eq!(run(home, "data reset --yes --data data --compose shop", "").0, 0);
+    assert_eq!(run(home, "data reset --yes --data data --compose logs", "").exit_code(), 2);
+    assert_eq!(run(home, "data reset --yes --data data --compose shop", "").exit_code(), 0);
 }

@@ -3,6 +3,7 @@
 
 use crate::support::child_process::ChildProcess;
 use crate::support::kafka_clients::{ConsumedRecord, client_config, plain_consumer};
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
@@ -20,14 +21,11 @@ fn command(args: &[&str]) -> Command {
     command
 }
 
-/// The output of a command, with this exit code.
-fn run(args: &[&str], code: i32) -> (String, String) {
-    let output = command(args).output().expect("it starts");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let out = text(&output.stdout);
-    let err = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(code), "{args:?}\n{out}\n{err}");
-    (out, err)
+/// Runs a command that has to end with this exit code.
+fn run(args: &[&str], code: i32) -> Ended {
+    let ended = command(args).run_to_end();
+    assert_eq!(ended.code, Some(code), "{args:?}\n{}", ended.printed());
+    ended
 }
 
 /// A cluster of one broker.
@@ -158,7 +156,7 @@ fn a_killed_copy_resumes_and_writes_every_record_once() {
         });
         copy.kill().expect("it runs");
     }
-    let (stdout, _) = run(&args, 0);
+    let stdout = run(&args, 0).stdout;
     assert!(stdout.contains(&all.to_string()), "{all} records: {stdout}");
     assert_eq!(all_records(&local, "orders"), original);
     let end_before = total_end_offset(&local, "orders");
@@ -171,13 +169,13 @@ fn a_killed_copy_resumes_and_writes_every_record_once() {
     write_transactions(&prod, "orders", 100, 10);
     run(&args, 0);
     assert_eq!(all_records(&local, "orders"), all_records(&prod, "orders"));
-    let (_, reason) = run(&[&args[..], &["--where", "key = k7"]].concat(), 1);
+    let reason = run(&[&args[..], &["--where", "key = k7"]].concat(), 1).stderr;
     assert!(reason.contains("--append"), "{reason}");
 }
 
 /// The committed offsets of a group, as `group export` writes them.
 fn committed_offsets(server: &ServerProcess, group: &str) -> Vec<(i32, i64)> {
-    let (out, _) = run(&["group", "export", group, "-b", &server.bootstrap()], 0);
+    let out = run(&["group", "export", group, "-b", &server.bootstrap()], 0).stdout;
     let line = |line: &str| {
         let mut cells = line.split(',').skip(1);
         let mut cell = || cells.next().expect("three cells").parse::<i64>().expect("a number");
@@ -206,7 +204,7 @@ fn a_group_reads_the_same_next_though_records_were_left_out() {
         "-b",
         &prod.bootstrap(),
     ];
-    assert!(run(&restore, 0).0.contains("Nothing has changed"));
+    assert!(run(&restore, 0).stdout.contains("Nothing has changed"));
     run(&[&restore[..], &["--execute"]].concat(), 0);
     assert_eq!(committed_offsets(&prod, "billing"), offsets);
 
@@ -223,7 +221,7 @@ fn a_group_reads_the_same_next_though_records_were_left_out() {
         "--groups",
         "billing",
     ];
-    let (plan, _) = run(&[&args[..], &["--dry-run"]].concat(), 0);
+    let plan = run(&[&args[..], &["--dry-run"]].concat(), 0).stdout;
     assert!(
         plan.contains("test-orders") && local.ctl("topic list").contains("no topics"),
         "{plan}"
@@ -308,7 +306,7 @@ fn dead_letters_go_back_once_each() {
     let resend = ["resend", "dead", "-b", &bootstrap];
     let timeouts =
         [&resend[..], &["--where", "header.__connect.errors.exception.message = timeout"]].concat();
-    let (stdout, _) = run(&[&timeouts[..], &["--dry-run"]].concat(), 0);
+    let stdout = run(&[&timeouts[..], &["--dry-run"]].concat(), 0).stdout;
     assert!(stdout.contains("orders  40") && total_end_offset(&server, "orders") == 0, "{stdout}");
     run(&timeouts, 0);
     let keys = || {
@@ -320,7 +318,7 @@ fn dead_letters_go_back_once_each() {
     assert_eq!(keys().len(), 40);
     run(&timeouts, 0);
     assert_eq!(keys().len(), 40, "none goes twice");
-    let (_, reason) = run(&resend, 1);
+    let reason = run(&resend, 1).stderr;
     assert!(
         reason.contains("1 record is not sent")
             && reason.contains("has no header with its original topic"),
@@ -330,7 +328,7 @@ fn dead_letters_go_back_once_each() {
     all.sort();
     all.dedup();
     assert_eq!((all.len(), keys().len()), (60, 60), "the others follow, and none goes twice");
-    let (stdout, _) = run(&["consume", "orders", "-b", &bootstrap, "--output", "json"], 0);
+    let stdout = run(&["consume", "orders", "-b", &bootstrap, "--output", "json"], 0).stdout;
     assert!(stdout.contains("source") && !stdout.contains("__connect"), "{stdout}");
     run(&[&resend[..], &["--to", "orders"]].concat(), 0);
     assert_eq!(
@@ -351,18 +349,16 @@ fn a_copy_onto_itself_or_to_a_read_only_cluster_is_rejected() {
         format!("[prod]\nbootstrap.servers = \"{bootstrap}\"\nread-only = true\n"),
     )
     .expect("written");
-    let (_, reason) = run(&["copy", &bootstrap, &bootstrap], 2);
+    let reason = run(&["copy", &bootstrap, &bootstrap], 2).stderr;
     assert!(reason.contains("same cluster"), "{reason}");
-    let output = command(&["copy", &bootstrap, "prod"])
-        .env("KAFKARIUM_CLUSTERS", &file)
-        .output()
-        .expect("it starts");
-    let reason = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(3) && reason.contains("read-only"), "{reason}");
+    let output =
+        command(&["copy", &bootstrap, "prod"]).env("KAFKARIUM_CLUSTERS", &file).run_to_end();
+    let reason = &output.stderr;
+    assert!(output.code == Some(3) && reason.contains("read-only"), "{reason}");
     // The original may be: nothing is written there. Both may be one, if the copy has another name.
     let renamed = ["copy", "prod", &bootstrap, "--rename", "*=copy-of-*"];
-    let output = command(&renamed).env("KAFKARIUM_CLUSTERS", &file).output().expect("it starts");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let output = command(&renamed).env("KAFKARIUM_CLUSTERS", &file).run_to_end();
+    assert!(output.is_success(), "{}", output.stderr);
     assert!(server.ctl("topic list").contains("copy-of-orders"));
-    assert_eq!(run(&["copy", &bootstrap, &bootstrap, "--topics", "nothing"], 1).0, "");
+    assert_eq!(run(&["copy", &bootstrap, &bootstrap, "--topics", "nothing"], 1).stdout, "");
 }

@@ -3,6 +3,7 @@
 //!
 
 use crate::support::kafka_clients::{client_config, create_topic};
+use crate::support::runner::RunToEnd;
 use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use kafkarium_engine::group::{OFFSETS_TOPIC, hash_to_partition};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
@@ -187,9 +188,7 @@ pub(super) fn group_command(server: &ServerProcess, args: &str) -> Result<String
         .arg("group")
         .args(args.split_whitespace())
         .args(["--bootstrap-server", &server.bootstrap()]);
-    let output = command.output().expect("it starts");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-    if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
+    command.run_to_end().trimmed().into_result()
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! What a cluster counts and names while no console watches it.
 
 use crate::support::live::{execute, execute_err, execute_ok, reply_data, start};
+use crate::support::runner::RunToEnd;
 use crate::support::{assert_contains, eventually};
 use kafkarium_command::Reply;
 use kafkarium_config::options::Durability;
@@ -91,7 +92,7 @@ fn losses_are_known_after_more_events_than_the_history_keeps() {
         for line in ["topic create test --partitions 600", "topic delete test"] {
             let mut command = crate::support::client_command();
             command.args(line.split(' ')).args(["-b", &cluster.bootstrap_servers()]);
-            assert!(command.output().expect("it runs").status.success(), "{line}");
+            assert!(command.run_to_end().is_success(), "{line}");
         }
     }
     execute_ok(&cluster, "wait lost = 0 --within 60s");

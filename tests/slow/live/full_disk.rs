@@ -2,6 +2,7 @@
 
 use super::crash_points::start;
 use crate::support::live::{AckLog, consume, execute_ok, produce};
+use crate::support::runner::RunToEnd;
 use crate::support::{SimulatedDisk, TIMEOUT, eventually, kafkarium_command};
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::events::format_host_notice;
@@ -67,11 +68,10 @@ fn a_full_disk_refuses_records_until_a_topic_is_deleted() {
     });
     let status = kafkarium_command(&folder)
         .args(["status", "-b", &cluster.bootstrap_servers()])
-        .output()
-        .expect("it starts");
-    let text = String::from_utf8_lossy(&status.stdout);
+        .run_to_end();
+    let text = &status.stdout;
     assert!(text.contains("the disk is full"), "{text}");
-    assert_eq!(status.status.code(), Some(1));
+    assert_eq!(status.code, Some(1));
     assert_eq!(consume(&cluster, "orders", 1, 100).len(), 100);
 
     execute_ok(&cluster, "topic delete large");

@@ -1,5 +1,6 @@
 //! `--secure` over time: restarts, expired certificates, changed rights, and TLS for HTTP.
 
+use crate::support::runner::Ended;
 use crate::support::secure::{run_with_config, settings_folder};
 use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports};
 use kafkarium_net::http;
@@ -23,8 +24,8 @@ impl SecuredCluster {
         SecuredCluster { server, folder }
     }
 
-    /// `kafkarium`'s exit code and output for a user.
-    fn run_as(&self, user: &str, args: &[&str], input: &str) -> (Option<i32>, String) {
+    /// Runs `kafkarium` as a user.
+    fn run_as(&self, user: &str, args: &[&str], input: &str) -> Ended {
         let settings = self.folder.join(user).join("client.properties");
         run_with_config(self.server.folder(), &settings, args, input)
     }
@@ -34,11 +35,12 @@ impl SecuredCluster {
 fn users_log_in_with_the_generated_settings_across_restarts() {
     let mut secured = SecuredCluster::start(&[]);
     assert_eq!(
-        secured.run_as("admin", &["topics", "create", "orders", "--partitions", "3"], "").0,
+        secured.run_as("admin", &["topics", "create", "orders", "--partitions", "3"], "").code,
         Some(0)
     );
-    let (code, output) = secured.run_as("app", &["produce", "orders"], "one\ntwo\n");
-    assert_eq!(code, Some(0), "{output}");
+    let ended = secured.run_as("app", &["produce", "orders"], "one\ntwo\n");
+    let output = ended.printed();
+    assert_eq!(ended.code, Some(0), "{output}");
     let pem = secured.folder.join("app/client.properties");
     let original = std::fs::read_to_string(&pem).expect("there");
     secured.server.ctl("kill 2");
@@ -52,13 +54,14 @@ fn users_log_in_with_the_generated_settings_across_restarts() {
     );
     for file in ["client.properties", "client-pkcs12.properties", "librdkafka.conf"] {
         let settings = secured.folder.join("reader").join(file);
-        let (code, output) =
-            run_with_config(secured.server.folder(), &settings, &["consume", "orders"], "");
-        assert_eq!(code, Some(0), "{file}: {output}");
+        let ended = run_with_config(secured.server.folder(), &settings, &["consume", "orders"], "");
+        let output = ended.printed();
+        assert_eq!(ended.code, Some(0), "{file}: {output}");
         assert!(output.contains("one\n") && output.contains("two\n"), "{file}: {output}");
     }
-    let (code, output) = secured.run_as("reader", &["produce", "orders"], "three\n");
-    assert!(code != Some(0) && output.to_lowercase().contains("authoriz"), "{output}");
+    let ended = secured.run_as("reader", &["produce", "orders"], "three\n");
+    let output = ended.printed();
+    assert!(ended.code != Some(0) && output.to_lowercase().contains("authoriz"), "{output}");
     eventually("the missing right is reported", || {
         let events = secured.server.events();
         let mut events = events.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -74,28 +77,25 @@ fn users_log_in_with_the_generated_settings_across_restarts() {
 fn an_expired_certificate_keeps_new_clients_out_until_it_is_renewed() {
     let secured = SecuredCluster::start(&[]);
     let topics = |user: &str| secured.run_as(user, &["topics", "list"], "");
-    assert_eq!(topics("app").0, Some(0));
+    assert_eq!(topics("app").code, Some(0));
     secured.server.ctl("cert expire 1 2 3");
-    let (code, output) = topics("app");
-    assert!(
-        code == Some(68) && output.contains("its certificate has expired"),
-        "{code:?} {output}"
-    );
+    let ended = topics("app");
+    let output = ended.printed();
+    assert!(ended.code == Some(68) && output.contains("its certificate has expired"), "{ended:?}");
     assert!(secured.server.ctl("status").contains("3 active faults"));
     secured.server.ctl("undo");
-    assert_eq!(topics("app").0, Some(0));
+    assert_eq!(topics("app").code, Some(0));
     secured.server.ctl("cert rotate");
-    assert_eq!(topics("app").0, Some(0));
+    assert_eq!(topics("app").code, Some(0));
     secured.server.ctl("user lock app");
     // A broker applies a change of credentials after the controller's response.
-    let (code, output) =
-        eventually("the lock", || Some(topics("app")).filter(|(code, _)| *code != Some(0)));
-    assert!(code == Some(1) && output.contains("login refused"), "{code:?} {output}");
-    assert_eq!(topics("reader").0, Some(0), "the others are let in");
+    let ended = eventually("the lock", || Some(topics("app")).filter(|ended| !ended.is_success()));
+    assert!(ended.code == Some(1) && ended.printed().contains("login refused"), "{ended:?}");
+    assert_eq!(topics("reader").code, Some(0), "the others are let in");
     secured.server.ctl("user password app");
-    assert_eq!(topics("app").0, Some(1));
+    assert_eq!(topics("app").code, Some(1));
     secured.server.ctl("heal");
-    eventually("the restored password", || (topics("app").0 == Some(0)).then_some(()));
+    eventually("the restored password", || (topics("app").code == Some(0)).then_some(()));
     let refused = secured.server.try_ctl("user lock nobody").expect_err("there is no such user");
     assert!(refused.contains("there is no user nobody, but admin, app, reader"), "{refused}");
 }
@@ -103,24 +103,26 @@ fn an_expired_certificate_keeps_new_clients_out_until_it_is_renewed() {
 #[test]
 fn removed_rights_stay_removed_when_a_locked_user_comes_back() {
     let mut secured = SecuredCluster::start(&[]);
-    assert_eq!(secured.run_as("admin", &["topics", "create", "orders"], "").0, Some(0));
-    let (code, output) =
-        secured.run_as("admin", &["acls", "remove", "reader", "Read", "topic", "*"], "");
-    assert_eq!(code, Some(0), "{output}");
+    assert_eq!(secured.run_as("admin", &["topics", "create", "orders"], "").code, Some(0));
+    let ended = secured.run_as("admin", &["acls", "remove", "reader", "Read", "topic", "*"], "");
+    let output = ended.printed();
+    assert_eq!(ended.code, Some(0), "{output}");
     secured.server.ctl("user lock reader");
     secured.server.stop_process();
     secured.server.start_process();
-    let (code, output) = secured.run_as("reader", &["consume", "orders", "--max", "1"], "");
-    assert!(code != Some(0) && output.to_lowercase().contains("authoriz"), "{code:?} {output}");
+    let ended = secured.run_as("reader", &["consume", "orders", "--max", "1"], "");
+    let output = ended.printed();
+    assert!(ended.code != Some(0) && output.to_lowercase().contains("authoriz"), "{ended:?}");
 }
 
 #[test]
 fn own_super_users_replace_admin() {
     let secured = SecuredCluster::start(&["--set", "super.users=User:reader"]);
     let create = |user: &str| secured.run_as(user, &["topics", "create", user], "");
-    assert_eq!(create("reader").0, Some(0));
-    let (code, output) = create("admin");
-    assert!(code != Some(0) && output.to_lowercase().contains("authoriz"), "{code:?} {output}");
+    assert_eq!(create("reader").code, Some(0));
+    let ended = create("admin");
+    let output = ended.printed();
+    assert!(ended.code != Some(0) && output.to_lowercase().contains("authoriz"), "{ended:?}");
 }
 
 #[test]
@@ -160,10 +162,12 @@ fn status_waits_for_the_logins_of_a_distant_cluster() {
     secured.server.ctl("topic create orders --partitions 3");
     secured.server.ctl("link delay 1,2,3 clients 300ms");
 
-    let (code, output) = secured.run_as("admin", &["status"], "");
-    assert!(code == Some(0) && output.contains("3 of 3 brokers answer"), "{output}");
+    let ended = secured.run_as("admin", &["status"], "");
+    let output = ended.printed();
+    assert!(ended.code == Some(0) && output.contains("3 of 3 brokers answer"), "{output}");
 
     secured.server.ctl("kill 3");
-    let (code, output) = secured.run_as("admin", &["status"], "");
-    assert!(code == Some(1) && output.contains("2 of 3 brokers answer"), "{output}");
+    let ended = secured.run_as("admin", &["status"], "");
+    let output = ended.printed();
+    assert!(ended.code == Some(1) && output.contains("2 of 3 brokers answer"), "{output}");
 }

@@ -71,8 +71,9 @@ fn clusters_test_reports_the_failing_step() {
         fixture.write("client.properties", &config);
         let args =
             ["clusters", "test", "-b", &proxy.address(), "--command-config", "client.properties"];
-        let (code, output) = fixture.run_for_output(&args);
-        assert_eq!(code, Some(exit), "{config}{output}");
+        let ended = fixture.run(&args, "");
+        let output = ended.printed();
+        assert_eq!(ended.code, Some(exit), "{config}{output}");
         assert!(output.contains(reason), "{config}{output}");
         let failed = output.lines().find_map(|line| Some(line.split_once("FAILS")?.0.trim()));
         assert_eq!(failed.unwrap_or_default(), step, "{config}{output}");
@@ -86,26 +87,18 @@ fn over_a_slow_link_all_records_arrive_and_are_counted() {
     let proxy = fixture.proxy(ProxyConfig { bytes_per_s: Some(150_000), ..ProxyConfig::default() });
     let address = proxy.address();
     assert_eq!(
-        fixture
-            .run_for_output(&["topics", "create", "slow", "--partitions", "4", "-b", &address])
-            .0,
+        fixture.run(&["topics", "create", "slow", "--partitions", "4", "-b", &address], "").code,
         Some(0)
     );
     // More than ten seconds of the line, which is longer than an answer may keep anybody waiting.
     let made = ["--size", "16KiB", "--count", "110"];
     let written = fixture.run(&[&["produce", "slow", "-b", &address], &made[..]].concat(), "");
-    let stderr = String::from_utf8_lossy(&written.stderr).into_owned();
+    let stderr = &written.stderr;
     assert!(
-        written.status.success() && stderr.contains("110 of 110 records written to slow"),
+        written.is_success() && stderr.contains("110 of 110 records written to slow"),
         "{stderr}"
     );
     let read = fixture.run(&["consume", "slow", "-b", &address, "--output", "json"], "");
-    let records: Vec<Value> =
-        read.stdout.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice).collect();
-    assert_eq!(
-        (read.status.code(), records.len()),
-        (Some(0), 110),
-        "{}",
-        String::from_utf8_lossy(&read.stderr)
-    );
+    let records: Vec<Value> = read.stdout.lines().flat_map(serde_json::from_str).collect();
+    assert_eq!((read.code, records.len()), (Some(0), 110), "{}", read.stderr);
 }

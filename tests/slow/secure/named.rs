@@ -1,28 +1,27 @@
 //! Clusters by their names: an entry in `clusters.toml` applies to all commands.
 
-use crate::support::child_process::run_with_input;
 use crate::support::kafkarium_command;
+use crate::support::runner::{Ended, RunToEnd};
 use crate::support::secure::{PASSWORD, SASL, SecureFixture};
-use std::process::Output;
 use std::sync::atomic::Ordering;
 
 const CHANGE_SCRIPT: &str = "topic list\ntopic create invoices --partitions 1\n";
 
-/// The exit code and output of `kafkarium`, with this password in an environment variable.
+/// Runs `kafkarium` with this password in an environment variable. It must not print the password.
 fn run_with_password(
     fixture: &SecureFixture,
     password: Option<&str>,
     args: &str,
     input: &str,
-) -> (Option<i32>, String) {
+) -> Ended {
     let home = fixture.home.path();
     let mut command = kafkarium_command(home);
     command.env("KAFKARIUM_CLUSTERS", "clusters.toml");
     command.envs(password.map(|password| ("LAB_PASSWORD", password))).args(args.split(' '));
-    let Output { status, stdout, stderr } = run_with_input(&mut command, input);
-    let output = String::from_utf8([stdout, stderr].concat()).expect("UTF-8");
+    let ended = command.run_with_input(input);
+    let output = ended.printed();
     assert!(!password.is_some_and(|password| output.contains(password)), "{output}");
-    (status.code(), output)
+    ended
 }
 
 #[test]
@@ -53,35 +52,39 @@ fn an_entry_sets_the_connection_and_the_access_mode() {
             "its entry in clusters.toml says so",
         ),
     ] {
-        let (exit, output) = run_with_password(args, CHANGE_SCRIPT);
+        let ended = run_with_password(args, CHANGE_SCRIPT);
+        let output = ended.printed();
         assert!(
             output.contains(banner) && output.contains("no topics") && output.contains(error),
             "{output}"
         );
-        assert_eq!(exit, Some(1), "a script has to know: {output}");
+        assert_eq!(ended.code, Some(1), "a script has to know: {output}");
     }
-    let (exit, output) = run_with_password("attach prod --operate", CHANGE_SCRIPT);
+    let ended = run_with_password("attach prod --operate", CHANGE_SCRIPT);
+    let output = ended.printed();
     assert!(
-        exit == Some(3) && output.contains("its entry in clusters.toml has read-only = true"),
-        "{exit:?} {output}"
+        ended.code == Some(3) && output.contains("its entry in clusters.toml has read-only = true"),
+        "{ended:?}"
     );
     for args in [
         "topics create invoices -c prod",
         "produce invoices -c prod",
         "consume invoices --group g -c prod",
     ] {
-        assert_eq!(run_with_password(args, "").0, Some(3), "{args}");
+        assert_eq!(run_with_password(args, "").code, Some(3), "{args}");
     }
+    let listed = run_with_password("topics list -c prod", "");
     assert_eq!(
-        run_with_password("topics list -c prod", ""),
+        (listed.code, listed.printed()),
         (Some(0), "no topics\n".to_owned()),
         "nothing of that was done"
     );
     for (args, topic) in [("attach lab --operate", "invoices"), ("attach mine", "receipts")] {
-        let (exit, output) = run_with_password(args, &CHANGE_SCRIPT.replace("invoices", topic));
+        let ended = run_with_password(args, &CHANGE_SCRIPT.replace("invoices", topic));
+        let output = ended.printed();
         assert!(
-            exit == Some(0) && output.contains(&format!("{topic} is created")),
-            "{exit:?} {output}"
+            ended.code == Some(0) && output.contains(&format!("{topic} is created")),
+            "{ended:?}"
         );
     }
 }
@@ -96,22 +99,25 @@ fn a_failed_attach_reports_its_reason() {
         proxy.address()
     );
     fixture.write("clusters.toml", entry);
-    let (exit, output) = run_with_password(&fixture, None, "attach lab", "");
+    let ended = run_with_password(&fixture, None, "attach lab", "");
+    let output = ended.printed();
     assert!(
-        exit == Some(78) && output.contains("the variable LAB_PASSWORD is not set"),
-        "{exit:?} {output}"
+        ended.code == Some(78) && output.contains("the variable LAB_PASSWORD is not set"),
+        "{ended:?}"
     );
-    let (exit, output) = run_with_password(&fixture, Some(PASSWORD), "attach labs", "");
+    let ended = run_with_password(&fixture, Some(PASSWORD), "attach labs", "");
+    let output = ended.printed();
     assert!(
-        exit == Some(2) && output.contains("no cluster is named labs: the names are lab"),
-        "{exit:?} {output}"
+        ended.code == Some(2) && output.contains("no cluster is named labs: the names are lab"),
+        "{ended:?}"
     );
     assert_eq!(proxy.stats.connections.load(Ordering::SeqCst), 0, "nobody was asked");
-    let (exit, output) = run_with_password(&fixture, Some("wrong"), "attach lab", "");
+    let ended = run_with_password(&fixture, Some("wrong"), "attach lab", "");
+    let output = ended.printed();
     assert!(
-        exit == Some(68)
+        ended.code == Some(68)
             && output
                 .contains("login refused: Authentication failed: Invalid username or password"),
-        "{exit:?} {output}"
+        "{ended:?}"
     );
 }

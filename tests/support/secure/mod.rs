@@ -4,13 +4,12 @@ pub mod certificates;
 pub mod proxy;
 pub mod scram;
 
-use super::child_process::run_with_input;
+use super::runner::{Ended, RunToEnd};
 use super::{ServerProcess, eventually, kafkarium_command};
 use certificates::{TestCa, server_tls_config};
 use proxy::{ProxyConfig, SaslConfig, SecureProxy};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use std::process::Output;
 
 pub const PASSWORD: &str = "correct horse; \"battery\" staple";
 pub const SASL: SaslConfig =
@@ -52,22 +51,15 @@ impl SecureFixture {
         })
     }
 
-    pub fn run(&self, args: &[&str], input: &str) -> Output {
+    pub fn run(&self, args: &[&str], input: &str) -> Ended {
         run(self.home.path(), args, input)
-    }
-
-    /// Its output on both streams, and its exit code.
-    pub fn run_for_output(&self, args: &[&str]) -> (Option<i32>, String) {
-        let Output { status, stdout, stderr } = self.run(args, "");
-        let text = [stdout, stderr].concat();
-        (status.code(), String::from_utf8(text).expect("UTF-8"))
     }
 }
 
-pub fn run(home: &Path, args: &[&str], input: &str) -> Output {
+pub fn run(home: &Path, args: &[&str], input: &str) -> Ended {
     let mut command = kafkarium_command(home);
     command.env("PATH", "/usr/bin:/bin").args(args);
-    run_with_input(&mut command, input)
+    command.run_with_input(input)
 }
 
 /// A configuration as Java's clients have it.
@@ -81,16 +73,9 @@ pub fn java_config(proxy: &SecureProxy, mechanism: &str, password: &str) -> Stri
     )
 }
 
-pub fn run_with_config(
-    home: &Path,
-    settings: &Path,
-    args: &[&str],
-    input: &str,
-) -> (Option<i32>, String) {
+pub fn run_with_config(home: &Path, settings: &Path, args: &[&str], input: &str) -> Ended {
     let settings = settings.to_str().expect("a path of ours");
-    let Output { status, stdout, stderr } =
-        run(home, &[args, &["--command-config", settings]].concat(), input);
-    (status.code(), String::from_utf8([stdout, stderr].concat()).expect("UTF-8"))
+    run(home, &[args, &["--command-config", settings]].concat(), input)
 }
 
 /// The folder that the event `ready` names.
