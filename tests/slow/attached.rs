@@ -147,9 +147,11 @@ fn reassignments_leave_no_throttle_config_behind() {
         server.ctl("config describe broker 1").contains("throttled.rate = 1000 ").then_some(())
     });
     let throttled = all_configs(&server, &["orders", "audit"], 3);
-    for args in
-        [&["topics", "list"][..], &["reassign", "list"], &["drain", "3", "--throttle", "50MB/s"]]
-    {
+    for args in [
+        &["topics", "empty", "audit"][..],
+        &["reassign", "list"],
+        &["drain", "3", "--throttle", "50MB/s"],
+    ] {
         let ended = client_command().args([args, &["-b", &servers]].concat()).run_with_input("");
         let output = ended.printed();
         assert!(

@@ -43,8 +43,12 @@ fn a_served_incident_shows_its_symptom_to_an_attached_class() {
     );
     let servers =
         text.split("-b ").nth(1).and_then(|rest| rest.split('`').next()).expect("the addresses");
-    let status = run_with_stdin(home.path(), &["status", "-b", servers], "").printed();
-    assert!(status.contains("1 without a leader"), "{status}");
+    // The outage fails the check at once. The metadata keeps the leader until it is fenced.
+    eventually("a partition without a leader", || {
+        let status = run_with_stdin(home.path(), &["status", "-b", servers], "");
+        assert_eq!(status.code, Some(1), "{status:?}");
+        status.stdout.contains("1 without a leader").then_some(())
+    });
     let page = run_with_stdin(home.path(), &["attach", "-b", servers], "hint\n").printed();
     assert!(
         page.contains("Checkout writes to the topic") && page.contains("Hint 1 of 2"),
