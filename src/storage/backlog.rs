@@ -376,9 +376,12 @@ impl WriteAheadJournal {
         options: &StoreOptions,
         shared: &DiskStoreShared,
     ) -> (Instant, FlushThreadTaskKind) {
-        let is_light = self.unflushed_bytes() < options.flush_bytes / LIGHT_LOAD_DIVISOR;
+        // On a full disk, clients wait for the space that compaction frees.
+        let can_wait = self.unflushed_bytes() < options.flush_bytes / LIGHT_LOAD_DIVISOR
+            && !shared.disk_space.is_full();
+
         // The space of deleted records is free only after their flush.
-        if shared.start_offsets.has_deletions() || !(is_light || self.is_synced()) {
+        if shared.start_offsets.has_deletions() || !(can_wait || self.is_synced()) {
             return (since + options.flush_interval, FlushThreadTaskKind::Flush);
         }
 
