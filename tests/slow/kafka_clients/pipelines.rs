@@ -2,7 +2,7 @@
 //! a broker fails.
 
 use crate::support::kafka_clients::{client_config, create_topic};
-use crate::support::{ServerProcess, TIMEOUT};
+use crate::support::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -116,9 +116,13 @@ fn producers_and_consumers_are_detected_while_a_broker_dies() {
     wait_for_edges();
     server.ctl("start 2");
     wait_for_edges();
-    let output = server.ctl("pipelines enrich");
+
+    // Traffic counts at once, and the search for its process follows.
     let process = format!("({})", std::process::id());
-    for part in ["group enrich, 1 member", "uses librdkafka", "reads", "writes", process.as_str()] {
+    let output = eventually("the process of enrich", || {
+        Some(server.ctl("pipelines enrich")).filter(|output| output.contains(&process))
+    });
+    for part in ["group enrich, 1 member", "uses librdkafka", "reads", "writes"] {
         assert!(output.contains(part), "{part} is missing:\n{output}");
     }
     assert!(!output.contains("a guess"), "its transactions commit the group's offsets:\n{output}");
