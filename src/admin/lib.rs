@@ -380,6 +380,8 @@ pub struct AdminError {
     code: Option<ErrorCode>,
     /// Whether the cluster may have made a change that it has not confirmed.
     may_have_changed: bool,
+    /// See [`ClientRequestError::may_wait_for_zookeeper`].
+    may_wait_for_zookeeper: bool,
     /// The reason for the first request without a response. Lessons compare it, because the final
     /// reason depends on the number of retries.
     first_failure: Option<String>,
@@ -400,6 +402,7 @@ impl AdminError {
         AdminError {
             no_response: Some(error.kind),
             is_retriable: error.is_retriable,
+            may_wait_for_zookeeper: error.may_wait_for_zookeeper,
             first_failure: Some(error.message.clone()),
             ..AdminError::new(error.message)
         }

@@ -197,6 +197,7 @@ impl<D: ReplayableAdminOperation> Client for NonBlockingAdminClient<D> {
             }
             ClientRequestResult::Failed(reason)
                 if now_ms >= self.deadline_ms
+                    || reason.may_wait_for_zookeeper
                     || reason.kind == ClientRequestErrorKind::OtherCluster =>
             {
                 self.reply = Some(self.operation.failure_outcome(AdminError::no_response(reason)))

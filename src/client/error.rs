@@ -13,6 +13,9 @@ pub struct ClientRequestError {
     pub may_have_arrived: bool,
     /// Whether an admin command may try again.
     pub is_retriable: bool,
+    /// Whether a thread of the broker may still wait for ZooKeeper with this request. Each
+    /// repetition would block another thread.
+    pub may_wait_for_zookeeper: bool,
 }
 
 /// The cause of a [`ClientRequestError`].
@@ -50,6 +53,7 @@ impl ClientRequestError {
             message: message.into(),
             may_have_arrived: kind == ClientRequestErrorKind::Connection,
             is_retriable: kind.is_temporary(),
+            may_wait_for_zookeeper: false,
         }
     }
 

@@ -69,6 +69,15 @@ pub(super) enum ConnectionTarget {
     Bootstrap(usize),
 }
 
+impl std::fmt::Display for ConnectionTarget {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Broker(broker) | Self::Coordinator(broker) => write!(f, "broker {broker}"),
+            Self::Bootstrap(_) => f.write_str("the bootstrap server"),
+        }
+    }
+}
+
 /// A message from a connection to the driver.
 pub(super) enum ClientTransportEvent {
     Opened {

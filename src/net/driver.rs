@@ -77,6 +77,8 @@ pub struct TcpClientDriver<M> {
     diverted: BTreeMap<u64, DivertedRequest>,
     /// Whether any broker that has answered may use ZooKeeper.
     pub(crate) may_use_zookeeper: bool,
+    /// The timeout of requests that can wait for ZooKeeper, in place of the client's own.
+    pub zookeeper_timeout: Option<Duration>,
     started_at: Instant,
     pub(crate) rotation: AddressRotation,
     /// The broker that has taken over the connection to the bootstrap server.
@@ -122,6 +124,7 @@ impl<M: Client> TcpClientDriver<M> {
             deadlines: BTreeMap::new(),
             diverted: BTreeMap::new(),
             may_use_zookeeper: false,
+            zookeeper_timeout: None,
             started_at: Instant::now(),
             rotation: AddressRotation::default(),
             bootstrap_broker: None,
@@ -410,7 +413,7 @@ impl<M: Client> TcpClientDriver<M> {
                 self.fail_request(
                     call.id,
                     ClientRequestError::connection_failed(format!(
-                        "the address of {destination:?} is unknown"
+                        "the address of {destination} is unknown"
                     )),
                 );
                 return false;
@@ -530,12 +533,19 @@ impl<M: Client> TcpClientDriver<M> {
         let wait_reason =
             format!("{} has not answered {api}: ZooKeeper may be down", broker.address);
         let timed_out = ClientRequestError::connection_failed(&wait_reason);
+        let timeout = self.zookeeper_timeout.unwrap_or(deadline.timeout);
         let config = Arc::clone(&self.config);
         let events = self.event_sender.clone();
         let task = tokio::spawn(async move {
             let response = zookeeper_sender::send(&config, &broker, request);
-            let result = tokio::time::timeout(deadline.timeout, response).await;
-            let result = result.unwrap_or(ClientRequestResult::Failed(timed_out));
+            let result = tokio::time::timeout(timeout, response).await;
+            let mut result = result.unwrap_or(ClientRequestResult::Failed(timed_out));
+            if let ClientRequestResult::Failed(error) = &mut result
+                && error.may_have_arrived
+            {
+                error.is_retriable = false;
+                error.may_wait_for_zookeeper = true;
+            }
             let _ = events.send(ClientTransportEvent::Completed { call, result });
         });
 

@@ -330,7 +330,6 @@ impl TcpTransport {
             }
             if error.may_have_arrived {
                 self.has_timed_out |= sent_at.elapsed() >= timeout;
-                error.is_retriable &= !(uses_zookeeper && self.driver.may_use_zookeeper);
             }
         }
         results

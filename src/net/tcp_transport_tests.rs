@@ -1,5 +1,6 @@
 //! Runs admin commands over TCP against fake brokers.
 
+use crate::TcpClientDriver;
 use crate::config::ConnectionConfig;
 use crate::connection_pool::ConnectionPool;
 use crate::tcp_transport::TcpTransport;
@@ -8,6 +9,9 @@ use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::messages::{ApiVersionsResponse, BrokerId, MetadataResponse};
 use kafkarium_admin::UNKNOWN_OUTCOME;
+use kafkarium_admin::reassignment::{
+    ReassignmentOutcome, ReassignmentRunner, ReassignmentStateMachine,
+};
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_protocol::api::ApiKey;
@@ -15,6 +19,7 @@ use kafkarium_protocol::codec::{self, Request, Response};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Barrier, Mutex};
+use std::time::Duration;
 
 const SET_QUOTA: &str = "quota set producer_byte_rate=1000 --user app";
 /// The broker at whose port nothing listens.
@@ -28,6 +33,8 @@ struct FakeCluster {
     dead_controller_responses: usize,
     /// The connection closes after the first request of this API.
     lost_api: Option<ApiKey>,
+    /// The connection closes after each request for the settings of a topic.
+    loses_topic_configs: bool,
     /// ListGroups waits here.
     list_barrier: Option<Barrier>,
     ports: Vec<u16>,
@@ -71,6 +78,9 @@ impl FakeCluster {
             if self.lost_api == Some(header.api) && self.count(header.api) == 1 {
                 return None;
             }
+            if self.loses_topic_configs && crate::zookeeper::needs_zookeeper(&request) {
+                return None;
+            }
             let frame = codec::encode_response(&header, &self.respond(&request)).expect("encodes");
             stream.write_all(&frame.to_bytes()).ok()?;
         }
@@ -84,6 +94,8 @@ impl FakeCluster {
                     ApiKey::ListGroups,
                     ApiKey::AlterClientQuotas,
                     ApiKey::DescribeClientQuotas,
+                    ApiKey::DescribeConfigs,
+                    ApiKey::ListPartitionReassignments,
                 ];
                 apis.extend((!self.uses_zookeeper).then_some(ApiKey::DescribeQuorum));
                 let keys = apis.iter().map(|api| {
@@ -102,6 +114,10 @@ impl FakeCluster {
             }
             Request::AlterClientQuotas(_) => Response::AlterClientQuotas(Default::default()),
             Request::DescribeClientQuotas(_) => Response::DescribeClientQuotas(Default::default()),
+            Request::DescribeConfigs(_) => Response::DescribeConfigs(Default::default()),
+            Request::ListPartitionReassignments(_) => {
+                Response::ListPartitionReassignments(Default::default())
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -181,6 +197,34 @@ fn a_lost_request_is_repeated_unless_it_can_wait_for_zookeeper() {
         if let Err(reason) = result {
             assert_eq!(reason.contains(UNKNOWN_OUTCOME), line == SET_QUOTA, "{reason}");
         }
+    }
+}
+
+#[test]
+fn the_next_check_of_a_move_repeats_no_request_that_can_wait_for_zookeeper() {
+    for is_in_background in [false, true] {
+        let cluster =
+            FakeCluster { uses_zookeeper: true, loses_topic_configs: true, ..Default::default() }
+                .start(1);
+        let reassigner = ReassignmentStateMachine::new_cleanup_only();
+
+        let outcome = if is_in_background {
+            let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+            let runner = ReassignmentRunner::new(reassigner, 0);
+            let mut driver = TcpClientDriver::from_config(runner, cluster.config());
+            while !driver.client.is_done() && cluster.count(ApiKey::ListPartitionReassignments) < 3
+            {
+                runtime.block_on(driver.step(Duration::from_secs(1)));
+            }
+            driver.client.reassigner.outcome.clone()
+        } else {
+            let mut transport = TcpTransport::from_config(cluster.config()).expect("a runtime");
+            reassigner.poll(&mut transport).outcome
+        };
+
+        let Some(ReassignmentOutcome::Failed(reason)) = outcome else { panic!("{outcome:?}") };
+        assert!(reason.contains("may still wait for ZooKeeper"), "{reason}");
+        assert_eq!(cluster.count(ApiKey::DescribeConfigs), 2, "one of the broker, one of topics");
     }
 }
 

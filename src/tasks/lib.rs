@@ -274,9 +274,9 @@ impl WorkloadTasks {
         lock_ignoring_poison(&self.shared.ledger).on_topic_deleted(topic);
     }
 
-    /// Whether throttles were removed that an earlier move had left; true only once.
-    pub fn take_throttles_cleared(&self) -> bool {
-        lock_ignoring_poison(&self.reassigners).iter().any(ReassignerTask::take_throttles_cleared)
+    /// The next notice about a reassignment that has failed, or has removed leftover throttles.
+    pub fn take_reassignment_notice(&self) -> Option<String> {
+        lock_ignoring_poison(&self.reassigners).iter_mut().find_map(ReassignerTask::take_notice)
     }
 
     /// Runs a job, and blocks until it has ended. `None` if it was aborted.

@@ -2,18 +2,20 @@
 //!
 //! Not here: the next step (`admin::reassignment`).
 
-use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
+use kafkarium_admin::reassignment::{
+    ReassignmentOutcome, ReassignmentRunner, ReassignmentStateMachine,
+};
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// A request that can wait for ZooKeeper is never repeated, so it has to outlast an outage.
+const ZOOKEEPER_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// The task that continues partition moves. It ends when it is dropped; the cluster completes the
 /// moves that have started.
@@ -21,7 +23,7 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct ReassignerTask {
     task: JoinHandle<()>,
     stop: watch::Sender<bool>,
-    throttles_cleared: Arc<AtomicBool>,
+    notice: oneshot::Receiver<String>,
 }
 
 impl Drop for ReassignerTask {
@@ -37,19 +39,14 @@ impl ReassignerTask {
         reassigner: ReassignmentStateMachine,
     ) -> ReassignerTask {
         let (stop, stopped) = watch::channel(false);
-        let throttles_cleared = Arc::new(AtomicBool::new(false));
-        let task = runtime.spawn(run_reassigner(
-            config,
-            reassigner,
-            stopped,
-            Arc::clone(&throttles_cleared),
-        ));
-        ReassignerTask { task, stop, throttles_cleared }
+        let (notice_sender, notice) = oneshot::channel();
+        let task = runtime.spawn(run_reassigner(config, reassigner, stopped, notice_sender));
+        ReassignerTask { task, stop, notice }
     }
 
-    /// Whether it has removed throttles that an earlier move had left; true only once.
-    pub(crate) fn take_throttles_cleared(&self) -> bool {
-        self.throttles_cleared.swap(false, Ordering::Relaxed)
+    /// What the user has to know about its end. It is returned only once.
+    pub(crate) fn take_notice(&mut self) -> Option<String> {
+        self.notice.try_recv().ok()
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -66,15 +63,21 @@ async fn run_reassigner(
     config: ConnectionConfig,
     reassigner: ReassignmentStateMachine,
     mut stopped: watch::Receiver<bool>,
-    throttles_cleared: Arc<AtomicBool>,
+    notice: oneshot::Sender<String>,
 ) {
     let mut driver = TcpClientDriver::from_config(ReassignmentRunner::new(reassigner, 0), config);
+    driver.zookeeper_timeout = Some(ZOOKEEPER_TIMEOUT);
     while !driver.client.is_done() {
         if stopped.has_changed().unwrap_or(false) && *stopped.borrow_and_update() {
             driver.client.cancel_unstarted_moves();
         }
         driver.step(POLL_TIMEOUT).await;
     }
-    throttles_cleared
-        .store(driver.client.reassigner.has_removed_stale_throttles(), Ordering::Relaxed);
+
+    let reassigner = &driver.client.reassigner;
+    if let Some(ReassignmentOutcome::Failed(reason)) = &reassigner.outcome {
+        let _ = notice.send(format!("the reassignment has failed: {reason}"));
+    } else if reassigner.has_removed_stale_throttles() {
+        let _ = notice.send("throttles that an earlier move had left are removed".to_owned());
+    }
 }

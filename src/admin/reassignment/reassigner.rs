@@ -124,7 +124,7 @@ impl ReassignmentStateMachine {
 
     /// A reassigner without moves: it waits until all current moves have ended, and removes the
     /// throttles.
-    pub(crate) fn new_cleanup_only() -> ReassignmentStateMachine {
+    pub fn new_cleanup_only() -> ReassignmentStateMachine {
         let nothing = ReassignmentPlan {
             moves: Vec::new(),
             throttle: None,
@@ -419,11 +419,20 @@ impl ReplayableAdminOperation for ReassignmentStateMachine {
         self.try_poll(transport).unwrap_or_else(|error| self.failure_outcome(error))
     }
 
-    /// A broker may be down for a while.
+    /// A broker may be down for a while, so the next check usually tries again.
     fn failure_outcome(&self, error: AdminError) -> ReassignmentStateMachine {
         let failures = self.failures + 1;
-        let is_final = failures >= FAILURES_MAX || error.is_other_cluster();
-        let outcome = is_final.then_some(ReassignmentOutcome::Failed(error.reason));
+        let outcome = if error.may_wait_for_zookeeper {
+            Some(ReassignmentOutcome::Failed(format!(
+                "{error}; the request is not repeated, because it may still wait for ZooKeeper. \
+                 `reassign list` shows the moves and throttles that remain",
+                error = error.reason
+            )))
+        } else if failures >= FAILURES_MAX || error.is_other_cluster() {
+            Some(ReassignmentOutcome::Failed(error.reason))
+        } else {
+            None
+        };
         ReassignmentStateMachine { failures, outcome, ..self.clone() }
     }
 }

@@ -154,8 +154,11 @@ pub(super) fn set(
     let brokers = fetch_running_brokers(transport)?;
     let permanent = match before {
         Some(before) => before.permanent.clone(),
-        // Without the right to read settings we assume no permanent throttle.
-        None => fetch(transport).or_else(AdminError::default_unless_retriable)?.permanent,
+        None => match fetch(transport) {
+            Err(error) if error.may_wait_for_zookeeper => return Err(error),
+            // Without the right to read settings we assume no permanent throttle.
+            found => found.or_else(AdminError::default_unless_retriable)?.permanent,
+        },
     };
     let brokers = if permanent.is_empty() { brokers } else { Vec::new() };
 
@@ -174,8 +177,11 @@ pub(super) fn set(
         &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
         DestinationBroker::Any,
         transport,
-    )
-    .unwrap_or_default();
+    );
+    let topic_overrides = match topic_overrides {
+        Err(error) if error.may_wait_for_zookeeper => return Err(error),
+        found => found.unwrap_or_default(),
+    };
     let is_permanent = |topic: &str| {
         topic_overrides.iter().any(|(name, _, value)| name == topic && value.trim() == ALL_REPLICAS)
     };
@@ -228,7 +234,7 @@ pub(super) fn set(
     });
 
     if let Err(error) = result {
-        if alone {
+        if alone && !error.may_wait_for_zookeeper {
             // The next attempt would take what remains for earlier settings, and restore it.
             let _ = with_retries(transport, |transport| applied.revert(transport));
         }

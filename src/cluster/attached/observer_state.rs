@@ -240,8 +240,7 @@ impl AttachedObserverState {
         }
         self.feed.report_changes(poller, &mut self.observer, now_ms, wall_ms());
 
-        if workload.take_throttles_cleared() {
-            let text = "throttles that an earlier move had left are removed".to_owned();
+        while let Some(text) = workload.take_reassignment_notice() {
             self.observer.record_host_event(HostEventDescription {
                 kind: TimelineEventKind::ConfigChanged,
                 text,
