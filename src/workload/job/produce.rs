@@ -25,7 +25,7 @@ use std::time::Duration;
 
 /// The most records in flight.
 const IN_FLIGHT_MAX: u64 = 20_000;
-/// How long records in flight may take after an interrupt, in milliseconds.
+/// How long records in flight may take after an interrupt or a missing partition, in milliseconds.
 const DRAIN_TIMEOUT_MS: u64 = 800;
 
 /// How a [`ProduceJob`] writes.
@@ -337,7 +337,7 @@ impl<S: RecordSource> ProduceJob<S> {
                 .iter()
                 .any(|report| matches!(report.outcome, Err(DeliveryError::TimedOut(_))));
             if !self.options.continues_after_failure {
-                self.abort(failure);
+                self.end_after_failure(now, failure);
             } else if has_timeout && was_full && self.options.interval.is_none() {
                 // Each further window of the input would take another timeout. A steady load
                 // outlasts an outage.
@@ -349,6 +349,19 @@ impl<S: RecordSource> ProduceJob<S> {
             self.end_if_done(now);
         }
         reports
+    }
+
+    /// Ends it at its first failure. A missing partition is found before any record is sent, so the
+    /// valid records that were taken with it get a short time.
+    fn end_after_failure(&mut self, now: Instant, failure: JobFailure) {
+        let error = self.first_failure.as_ref().map(|failed| &failed.error);
+        if matches!(error, Some(DeliveryError::NoSuchPartition(..))) && self.progress.pending() > 0
+        {
+            self.ending = Some(failure.into());
+            self.drain_until.get_or_insert(now.plus_millis(DRAIN_TIMEOUT_MS));
+        } else {
+            self.abort(failure);
+        }
     }
 
     /// Adds the result of a batch to the progress, and remembers the first failure.

@@ -10,6 +10,7 @@ use kafka_protocol::messages::{self, FetchRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::to_topic_name;
+use kafkarium_client::producer::OutgoingRecord;
 use kafkarium_client::{Client, ClientRequestError, ClientRequestResult, OutgoingClientRequest};
 use kafkarium_command::{
     Command, ConsumeCommand, Entrance, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
@@ -205,7 +206,7 @@ impl Broker {
     }
 
     /// Runs a job until it ends, or until a time in seconds.
-    fn write(&mut self, job: &mut ProduceJob<GeneratedRecords>, until_s: u64) {
+    fn write(&mut self, job: &mut ProduceJob<impl RecordSource>, until_s: u64) {
         while job.outcome().is_none() && self.now_ms < until_s * 1_000 {
             job.send_records(self.now(), 0);
             self.step(job);
@@ -536,4 +537,34 @@ fn without_acknowledgements_a_record_counts_once_the_socket_has_taken_it() {
 
     broker.write(&mut job, 60);
     assert_eq!((job.outcome(), job.progress().written), (Some(&JobOutcome::Complete), 100));
+}
+
+#[test]
+fn a_record_for_a_missing_partition_fails_the_job_after_the_others_are_written() {
+    /// One record for each of these partitions.
+    struct ToPartitions(std::ops::Range<i32>);
+
+    impl RecordSource for ToPartitions {
+        fn next_record(&mut self, _: i64) -> Result<NextRecord, String> {
+            let Some(partition) = self.0.next() else { return Ok(NextRecord::End) };
+            let record = OutgoingRecord { partition: Some(partition), ..OutgoingRecord::default() };
+            Ok(NextRecord::Ready(record))
+        }
+
+        fn total(&self) -> Option<u64> {
+            None
+        }
+    }
+
+    let options = ProduceJobOptions::new("orders");
+    let mut job = ProduceJob::new(options, ToPartitions(0..2), Instant::ZERO);
+    let mut broker = Broker::new(&[1]);
+    broker.answers_from_ms = |request| if matches!(request, Request::Produce(_)) { 600 } else { 0 };
+    broker.write(&mut job, 5);
+
+    assert_eq!((job.progress().written, job.progress().failed), (1, 1));
+    assert!(matches!(
+        job.outcome(),
+        Some(JobOutcome::Incomplete { cause: JobFailure::Delivery(_), .. })
+    ));
 }
