@@ -231,12 +231,7 @@ impl Client for GroupConsumer {
         // Each has numbers of its own for its calls: even ones are the member's.
         output.requests.iter_mut().for_each(|call| call.id *= 2);
         reading.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
-        output.requests.append(&mut reading.requests);
-        output.addresses.append(&mut reading.addresses);
-        output.wait_reason = reading.wait_reason;
-        if let Some(at_ms) = reading.wake_at_ms {
-            output.wake_at(at_ms);
-        }
+        output.merge(reading);
         output
     }
 

@@ -98,6 +98,16 @@ impl ClientStateMachineOutput {
     pub fn wake_at(&mut self, at_ms: u64) {
         self.wake_at_ms = Some(self.wake_at_ms.map_or(at_ms, |earlier| earlier.min(at_ms)));
     }
+
+    /// Adds the output of another state machine, whose requests have other ids.
+    pub fn merge(&mut self, other: ClientStateMachineOutput) {
+        self.requests.extend(other.requests);
+        self.addresses.extend(other.addresses);
+        self.wait_reason = self.wait_reason.take().or(other.wait_reason);
+        if let Some(at_ms) = other.wake_at_ms {
+            self.wake_at(at_ms);
+        }
+    }
 }
 
 /// The requests of a state machine that wait for their results, each with its purpose.

@@ -12,6 +12,7 @@ use kafkarium_client::share::{
 };
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use kafkarium_command::AcknowledgeTypeArg;
+use std::collections::BTreeMap;
 
 /// About how many records it gets at once (`max.poll.records`).
 const MAX_RECORDS: i32 = 500;
@@ -27,6 +28,8 @@ pub struct WorkloadShareConsumer {
     taken: Vec<AcquiredOffsetRange>,
     /// Some acknowledgement was not confirmed.
     has_unconfirmed: bool,
+    /// The first offset that it does not process, for each partition that has one.
+    end_offsets: BTreeMap<i32, i64>,
 }
 
 impl WorkloadShareConsumer {
@@ -52,6 +55,7 @@ impl WorkloadShareConsumer {
             ack_type: AcknowledgeType::Accept,
             taken: Vec::new(),
             has_unconfirmed: false,
+            end_offsets: BTreeMap::new(),
         }
     }
 
@@ -68,6 +72,15 @@ impl WorkloadShareConsumer {
     pub fn set_rate(&mut self, records_per_s: Option<u32>) {
         let most = records_per_s.and_then(|records| i32::try_from(records).ok());
         self.consumer.set_max_records(most.unwrap_or(MAX_RECORDS).clamp(1, MAX_RECORDS));
+    }
+
+    /// Ends the read of a partition before this offset, unless it has an end.
+    pub(crate) fn set_end_offset(&mut self, partition: i32, offset: i64) {
+        self.end_offsets.entry(partition).or_insert(offset);
+    }
+
+    fn end_offset_of(&self, range: &AcquiredOffsetRange) -> i64 {
+        self.end_offsets.get(&range.partition.partition).copied().unwrap_or(i64::MAX)
     }
 
     /// Takes at most `limit` records, the oldest first.
@@ -89,7 +102,8 @@ impl WorkloadShareConsumer {
                     && (range.first..=range.last).contains(&taken.last)
             });
             let first = taken.map(|taken| taken.last + 1).max().unwrap_or(range.first);
-            if first > range.last {
+            let last = range.last.min(self.end_offset_of(&range) - 1);
+            if first > last {
                 continue;
             }
 
@@ -98,7 +112,7 @@ impl WorkloadShareConsumer {
                 break;
             }
 
-            let last = range.last.min(first.saturating_add(left - 1));
+            let last = last.min(first.saturating_add(left - 1));
             let part = AcquiredOffsetRange { first, last, ..range };
             records.extend(self.consumer.take_records(&part));
             self.taken.push(part);
@@ -111,6 +125,7 @@ impl WorkloadShareConsumer {
         for range in std::mem::take(&mut self.taken) {
             self.consumer.acknowledge(&range, self.ack_type);
         }
+        self.release_records_beyond_end();
 
         let is_unconfirmed = |outcome: ShareAckOutcome| outcome != ShareAckOutcome::Stored;
         self.has_unconfirmed |=
@@ -119,6 +134,19 @@ impl WorkloadShareConsumer {
         // The consumer also lists these ranges as unacknowledged, so this second list is only
         // emptied.
         self.consumer.take_acquired_ranges();
+    }
+
+    /// A share fetch has no upper bound, so the last one of a partition acquires later records too.
+    /// Finishing a partition can close its session, and so waits until no others are held.
+    fn release_records_beyond_end(&mut self) {
+        let held = self.consumer.unacknowledged_ranges();
+        if held.iter().any(|range| range.first < self.end_offset_of(range)) {
+            return;
+        }
+
+        while let Some(surplus) = self.consumer.unacknowledged_ranges().first().cloned() {
+            self.consumer.finish_partition(&surplus);
+        }
     }
 
     /// Whether every acknowledgement was confirmed.

@@ -167,6 +167,8 @@ pub struct ShareConsumer {
     /// full response.
     has_heartbeat_response: bool,
     assigned: BTreeSet<(Uuid, i32)>,
+    /// The partitions that it does not fetch any more, even if they are assigned.
+    finished: BTreeSet<(Uuid, i32)>,
     sessions: BTreeMap<BrokerId, ShareConsumerSession>,
     /// Records that it has acquired and not acknowledged.
     unacknowledged: Vec<AcquiredOffsetRange>,
@@ -197,6 +199,7 @@ impl ShareConsumer {
             heartbeat_at_ms: 0,
             has_heartbeat_response: false,
             assigned: BTreeSet::new(),
+            finished: BTreeSet::new(),
             sessions: BTreeMap::new(),
             unacknowledged: Vec::new(),
             pending_acks: Vec::new(),
@@ -247,13 +250,29 @@ impl ShareConsumer {
         (self.epoch > 0).then_some((self.epoch, self.assigned.len()))
     }
 
-    /// Whether it holds no records, and several responses of each leader were empty.
+    /// Releases these records, and fetches their partition no more.
+    pub fn finish_partition(&mut self, surplus: &AcquiredOffsetRange) {
+        self.take_records(surplus);
+        self.acknowledge(surplus, AcknowledgeType::Release);
+        self.finished.insert((surplus.topic_id, surplus.partition.partition));
+    }
+
+    /// Whether it holds no records, and several responses of the leader of each unfinished
+    /// partition were empty.
     pub fn is_drained(&self) -> bool {
         let is_drained =
             |session: &ShareConsumerSession| session.empty_responses >= EMPTY_RESPONSES_MAX;
-        self.unacknowledged.is_empty()
-            && !self.sessions.is_empty()
-            && self.sessions.values().all(is_drained)
+        if !self.unacknowledged.is_empty() || !self.sessions.values().all(is_drained) {
+            return false;
+        }
+        if self.sessions.is_empty() {
+            return !self.assigned.is_empty() && self.assigned.is_subset(&self.finished);
+        }
+
+        // After a failover, the empty responses of the new leader were about its other partitions.
+        self.partitions_by_leader().iter().all(|(leader, partitions)| {
+            self.sessions.get(leader).is_some_and(|session| partitions.is_subset(&session.known))
+        })
     }
 
     /// The results of acknowledgements since the last call.
@@ -419,7 +438,7 @@ impl ShareConsumer {
     /// The partitions that it reads from each broker, for known leaders.
     fn partitions_by_leader(&self) -> BTreeMap<BrokerId, BTreeSet<TopicPartition>> {
         let mut by_leader: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
-        for (topic, number) in self.assigned.iter() {
+        for (topic, number) in self.assigned.difference(&self.finished) {
             let Some(name) = self.metadata.topic_name_by_id(*topic) else { continue };
             let partition = TopicPartition::new(name, *number);
             if let Some(leader) = self.metadata.leader(&partition) {
@@ -432,7 +451,8 @@ impl ShareConsumer {
     /// Fetches from each leader, and acknowledges its records.
     fn poll_sessions(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader = self.partitions_by_leader();
-        if by_leader.values().map(BTreeSet::len).sum::<usize>() < self.assigned.len() {
+        let unfinished_count = self.assigned.difference(&self.finished).count();
+        if by_leader.values().map(BTreeSet::len).sum::<usize>() < unfinished_count {
             // Some partitions have no leader, or an unknown one.
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
         }
@@ -617,6 +637,9 @@ impl ShareConsumer {
 
         let session = self.sessions.get_mut(&broker).expect("just seen");
         session.is_in_flight = true;
+        if !assigned.is_subset(&session.known) {
+            session.empty_responses = 0;
+        }
         session.known = assigned;
         let pending = ShareConsumerRequestKind::Session {
             broker,

@@ -26,7 +26,9 @@ use kafkarium_client::{
 use kafkarium_command::positions::{ConsumeEndPosition, NumericTime};
 use kafkarium_command::record_filter::{RecordFilter, UnseenFields};
 use kafkarium_command::values::ConsumeStartPosition;
-use kafkarium_command::{AutoOffsetReset, ConsumeOptions, Entrance, GroupMembershipArgs};
+use kafkarium_command::{
+    AutoOffsetReset, ConsumeOptions, Entrance, GroupMembershipArgs, GroupProtocolArg,
+};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::records::{self, Record};
 use std::collections::BTreeSet;
@@ -213,6 +215,13 @@ impl ConsumeJobOptions {
             || matches!(self.end, Some(ReadEnd::Offset(number)) if may_be_time(number))
     }
 
+    /// Whether a member of a share group reads up to the ends at its start.
+    fn needs_share_ends(&self) -> bool {
+        let GroupMembershipArgs { group, protocol, .. } = &self.membership;
+        let is_share_member = group.is_some() && *protocol == GroupProtocolArg::Share;
+        is_share_member && self.until == ReadUntil::End && !self.is_simulated()
+    }
+
     /// Whether it fails unless it gets its largest number of records in time.
     fn needs_max_records(&self) -> bool {
         self.within.is_some() && self.max_records < u64::MAX
@@ -267,7 +276,8 @@ pub struct ConsumeJob<K> {
     options: ConsumeJobOptions,
     consumer: AnyConsumer,
     lookup: TopicLookup,
-    /// It runs instead of the consumer until the meaning of a number is known.
+    /// It runs instead of the consumer until the meaning of a number is known, or beside a member
+    /// of a share group until that has its ends.
     end_lookup: Option<Box<EndOffsetLookup>>,
     /// The partitions that have reached [`ConsumeJobOptions::end`].
     ended: BTreeSet<TopicPartition>,
@@ -304,8 +314,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         now: Instant,
     ) -> ConsumeJob<K> {
         let consumer = options.for_consumer();
-        let end_lookup = options
-            .has_ambiguous_number()
+        let end_lookup = (options.has_ambiguous_number() || options.needs_share_ends())
             .then(|| Box::new(EndOffsetLookup::new(&options.topic, consumer.clone())));
 
         let mut consumer =
@@ -413,6 +422,7 @@ impl<K: RecordSink> ConsumeJob<K> {
     /// Whether every partition is read to its last known end.
     pub fn is_at_end(&self) -> bool {
         self.consumer.is_at_end()
+            && self.end_lookup.is_none()
             && self.unfinished.is_empty()
             && self.sink_state != SinkState::Flushing
     }
@@ -570,6 +580,9 @@ impl<K: RecordSink> ConsumeJob<K> {
 
     /// Decides between offsets and times once the end offsets are known, and starts the consumer.
     fn resolve_numbers(&mut self) {
+        if self.options.needs_share_ends() {
+            return;
+        }
         let Some(lookup) = &mut self.end_lookup else { return };
         let Some(ends) = lookup.ends(&self.lookup.leaderless) else { return };
         self.end_lookup = None;
@@ -888,7 +901,11 @@ impl<K: RecordSink> Client for ConsumeJob<K> {
         let output = if self.is_looking_for_topic() {
             self.lookup.poll(now_ms)
         } else if let Some(lookup) = &mut self.end_lookup {
-            lookup.poll(now_ms)
+            let mut output = lookup.poll(now_ms);
+            if self.options.needs_share_ends() {
+                output.merge(self.consumer.poll(now_ms));
+            }
+            output
         } else {
             self.consumer.poll(now_ms)
         };
@@ -905,6 +922,11 @@ impl<K: RecordSink> Client for ConsumeJob<K> {
         if EndOffsetLookup::REQUEST_IDS.contains(&call) {
             if let Some(lookup) = &mut self.end_lookup {
                 lookup.on_result(now_ms, call, result);
+                if let AnyConsumer::Share(member) = &mut self.consumer
+                    && lookup.pass_ends_to(member)
+                {
+                    self.end_lookup = None;
+                }
             }
         } else if !self.lookup.on_request_ended(now_ms, call) {
             if let ClientRequestResult::Response(response) = &result

@@ -1,5 +1,6 @@
 //! Where a read starts and ends in each partition: `--until`, and numbers that may be times.
 
+use crate::share_member::WorkloadShareConsumer;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, EndOffsetRule, StartOffset};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_protocol::records::Record;
@@ -24,7 +25,8 @@ impl ReadEnd {
     }
 }
 
-/// Looks up the end offsets of a topic before the job's consumer starts.
+/// Looks up the end offsets of a topic before the job's consumer starts, or beside a member of a
+/// share group, whose protocol has none.
 #[derive(Debug, Clone)]
 pub(super) struct EndOffsetLookup(Consumer);
 
@@ -54,6 +56,20 @@ impl EndOffsetLookup {
         self.0.positions().next()?;
         let with_leader = self.0.positions().filter(|(at, ..)| !leaderless.contains(&at.partition));
         with_leader.map(|(_, next, _)| next).collect()
+    }
+
+    /// Passes the ends that are listed so far to a member, before any record is fetched from there.
+    /// Returns whether the lookup has ended, which it also does after a permanent error.
+    pub(super) fn pass_ends_to(&mut self, member: &mut WorkloadShareConsumer) -> bool {
+        let listed = self.0.positions().filter_map(|(at, next, _)| Some((at.clone(), next?)));
+        let listed = Vec::from_iter(listed);
+        for (partition, end) in &listed {
+            member.set_end_offset(partition.partition, *end);
+            self.0.revoke(partition);
+        }
+
+        let has_all = !listed.is_empty() && self.0.positions().next().is_none();
+        has_all || !self.0.take_errors().is_empty()
     }
 }
 

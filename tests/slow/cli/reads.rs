@@ -80,3 +80,19 @@ fn a_read_that_follows_ends_at_a_transaction_marker() {
     shell.run("sql \"insert into t (value) values ('a')\"", "");
     assert_eq!(shell.run("consume t --follow --until 2", "").stdout, "a\n");
 }
+
+#[test]
+fn a_member_of_a_share_group_leaves_the_records_after_its_first_end_to_the_next() {
+    let shell = Shell::new();
+    shell.0.ctl("topic create jobs --partitions 2");
+    shell.0.ctl("config alter group crew --set share.auto.offset.reset=earliest");
+    shell.run("produce jobs --count 600 --size 10000", "");
+    let line = "consume jobs --group crew --protocol share";
+    let member = start_reading(&shell, line);
+
+    // The other partition ends with empty responses.
+    shell.run("produce jobs --partition 0 --value late", "");
+    let ended = Ended::from(member.wait_output());
+    assert_eq!((ended.code, ended.stdout.lines().count()), (Some(0), 600), "{}", ended.stderr);
+    assert_eq!(shell.run(line, "").stdout, "late\n");
+}

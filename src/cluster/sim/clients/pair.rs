@@ -10,10 +10,6 @@ pub(super) fn merge_outputs(
 ) -> ClientStateMachineOutput {
     first.requests.iter_mut().for_each(|call| call.id *= 2);
     second.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
-    first.requests.append(&mut second.requests);
-    first.addresses.append(&mut second.addresses);
-    if let Some(at_ms) = second.wake_at_ms {
-        first.wake_at(at_ms);
-    }
+    first.merge(second);
     first
 }
