@@ -368,12 +368,6 @@ impl PlayLessonArgs {
                 control: None,
             });
         }
-        if lesson.plan.is_some() {
-            return Err(CliError::usage(format!(
-                "{}: the run of a seed is only simulated",
-                lesson.file
-            )));
-        }
 
         let mut options = ClusterOptions {
             brokers: lesson.brokers,

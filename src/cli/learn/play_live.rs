@@ -76,15 +76,22 @@ fn needs_simulator(line: &LessonScriptLine) -> bool {
     }
 }
 
-/// A warning for each line that only the simulator can run.
+/// A warning for a fault plan, and for each line that only the simulator can run.
 pub(super) fn script_warnings(lesson: &Lesson) -> Vec<String> {
     let file = &lesson.file;
+    let mut warnings = Vec::new();
+    if lesson.plan.is_some() {
+        warnings.push(format!(
+            "{file}: only the simulator has the faults and clients of a `plan` block, so --live \
+             runs the commands without them"
+        ));
+    }
+
     let lines = lesson.command_lines().filter(|line| needs_simulator(line));
-    lines
-        .map(|LessonScriptLine { number, text, .. }| {
-            format!("{file}:{number}: only the simulator has `{text}`, so it fails with --live")
-        })
-        .collect()
+    warnings.extend(lines.map(|LessonScriptLine { number, text, .. }| {
+        format!("{file}:{number}: only the simulator has `{text}`, so it fails with --live")
+    }));
+    warnings
 }
 
 /// How the brokers keep their records. Faults of disks need a journal, in a temporary folder.

@@ -32,6 +32,15 @@ fn a_file_is_played_with_a_warning_for_each_command_of_the_simulator() {
 }
 
 #[test]
+fn a_file_with_a_fault_plan_is_played_without_it() {
+    let plan = "```plan\nseed 1\nbrokers 3\n0.100000 kill 1\n```\n";
+    let ended = play_file(&format!("{plan}```kafkarium\ntopic create t\n```\n"));
+    assert_eq!(ended.exit_status(), ExitStatus::Done, "{ended:?}");
+    assert_contains(&ended.stdout, "t is created");
+    assert_contains(&ended.stderr, "--live runs the commands without them");
+}
+
+#[test]
 fn a_script_with_a_disk_fault_gets_disks() {
     let ended = play_file("```kafkarium\ndisk slow 2 20ms\nheal\n```\n");
     assert_eq!(ended.exit_status(), ExitStatus::Done, "{ended:?}");
