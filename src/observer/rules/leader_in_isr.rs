@@ -1,7 +1,7 @@
 //! LeaderInIsr: the leader of a partition is in its ISR (`LeaderInIsr` of the Kafka replication
 //! model), and neither its leader epoch nor its partition epoch ever decreases.
 
-use super::InvariantViolation;
+use super::{InvariantViolation, list_or_none};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_protocol::ids::PartitionId;
 
@@ -21,13 +21,15 @@ pub fn check(
         Err(InvariantViolation { rule: RULE, what: format!("{topic}-{}: {what}", id.partition) })
     };
     if let Some(leader) = state.leader.filter(|leader| !state.isr.contains(leader)) {
-        return wrong(format!("broker {leader} leads and is not in the ISR {:?}", state.isr));
+        let isr = list_or_none(&state.isr);
+        return wrong(format!("broker {leader} leads and is not in the ISR ({isr})"));
     }
     let now = (state.leader_epoch, state.partition_epoch);
     match before.map(|old| (old.leader_epoch, old.partition_epoch)) {
-        Some(old) if now.0 < old.0 || now.1 < old.1 => {
-            wrong(format!("leader epoch and partition epoch from {old:?} back to {now:?}"))
-        }
+        Some(old) if now.0 < old.0 || now.1 < old.1 => wrong(format!(
+            "the leader epoch and the partition epoch went from {} and {} back to {} and {}",
+            old.0, old.1, now.0, now.1
+        )),
         _ => Ok(()),
     }
 }

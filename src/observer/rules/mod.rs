@@ -39,6 +39,12 @@ impl fmt::Display for InvariantViolation {
 
 impl std::error::Error for InvariantViolation {}
 
+/// Writes a list or an optional value for the message of a violation: `1, 2`, or `none`.
+pub fn list_or_none(values: impl IntoIterator<Item = impl fmt::Display>) -> String {
+    let values = Vec::from_iter(values.into_iter().map(|value| value.to_string()));
+    if values.is_empty() { "none".to_owned() } else { values.join(", ") }
+}
+
 /// All of these rules, with their state, for a cluster that is seen from outside.
 #[derive(Debug, Clone, Default)]
 pub struct ObservedInvariantCheckers {

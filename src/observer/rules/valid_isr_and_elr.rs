@@ -2,7 +2,7 @@
 //! is large enough; no fenced broker is in an ISR (`ValidControllerIsrAndElr` and
 //! `ValidControllerState` of the KIP-966 model, KIP-841).
 
-use super::InvariantViolation;
+use super::{InvariantViolation, list_or_none};
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_engine::controller::configs::min_insync_replicas;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -36,11 +36,11 @@ pub fn build_violation(
     state: &PartitionState,
     wrong: &str,
 ) -> InvariantViolation {
-    let isr = &state.isr;
-    let elr = &state.elr;
+    let isr = list_or_none(&state.isr);
+    let elr = list_or_none(&state.elr);
     InvariantViolation {
         rule: RULE,
-        what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition),
+        what: format!("{topic}-{}: {wrong} (ISR {isr}; ELR {elr})", id.partition),
     }
 }
 

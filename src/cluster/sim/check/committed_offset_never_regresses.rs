@@ -160,7 +160,7 @@ impl OffsetCommitRegressionChecker {
                 && received < acknowledged.offset
             {
                 let what = format!(
-                    "client {} has to continue in {partition} at {offset:?} in generation \
+                    "client {} has to continue in {partition} at {received} in generation \
                      {generation}: {} was acknowledged in {}",
                     client.id().0,
                     acknowledged.offset,

@@ -172,9 +172,11 @@ fn replay_transactions(log: &SimDiskPartitionLog) -> BTreeMap<String, Bytes> {
 fn describe_difference(live: &GroupShardImage, replayed: &GroupShardImage) -> String {
     let names = live.groups().chain(replayed.groups()).map(|(name, _)| name);
     match names.into_iter().find(|name| live.group(name) != replayed.group(name)) {
-        Some(name) => {
-            format!("group {name}: {:?} and {:?}", live.group(name), replayed.group(name))
-        }
+        Some(name) => match (live.group(name), replayed.group(name)) {
+            (None, _) => format!("group {name} is only in the log"),
+            (_, None) => format!("group {name} is not in the log"),
+            _ => format!("group {name} has other members or offsets in the log"),
+        },
         None => "offsets of open transactions".to_owned(),
     }
 }

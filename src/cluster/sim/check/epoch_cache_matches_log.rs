@@ -4,6 +4,7 @@
 //! compaction or damage has removed the first records of an epoch, it starts where the previous one
 //! ends.
 
+use super::list_or_none;
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
@@ -97,8 +98,11 @@ fn check_replica(
         with_records == written
     };
     if !is_consistent {
+        let [cached, written] = [&cached, &written].map(|epochs| {
+            list_or_none(epochs.iter().map(|(epoch, start)| format!("{epoch} from offset {start}")))
+        });
         let what = format!(
-            "{partition} on broker {id}: the epochs are {cached:?}, the log has {written:?}"
+            "{partition} on broker {id}: the epochs are {cached}, but the log has {written}"
         );
         return Err(InvariantViolation { rule: RULE, what });
     }
@@ -107,8 +111,9 @@ fn check_replica(
     if let Some(epoch) = leads_in
         && last != Some(epoch)
     {
+        let last = list_or_none(last);
         let what = format!(
-            "{partition}: broker {id} leads in epoch {epoch}, its log knows of {last:?} only"
+            "{partition}: broker {id} leads in epoch {epoch}, but its log's last epoch is {last}"
         );
         return Err(InvariantViolation { rule: RULE, what });
     }

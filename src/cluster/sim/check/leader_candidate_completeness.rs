@@ -10,7 +10,7 @@ use crate::check::history::{CommittedBatchHistory, SimNewlyCommittedBatches};
 use crate::check::strong_isr::StrongIsrChecker;
 use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::EventKind;
+use kafkarium_engine::observe::{EventKind, TruncationReason};
 
 const RULE: &str = "LeaderCandidateCompleteness";
 
@@ -54,9 +54,15 @@ pub(super) fn check(
         let EventKind::Truncated { partition, from, to, reason } = event.kind else { continue };
         let end = history.end_offset(partition);
         if to < end.min(from) && metadata.is_in_isr_or_elr(partition, id) {
+            let cause = match reason {
+                TruncationReason::DivergingEpoch => "a diverging epoch",
+                TruncationReason::OutOfRange => "an offset out of range",
+                TruncationReason::Snapshot => "a snapshot",
+                TruncationReason::Damaged => "damage",
+            };
             let what = format!(
                 "{partition}: broker {id} may be made the leader and cut its log from {from} to \
-                 {to} ({reason:?}), {end} is committed"
+                 {to} because of {cause}, although {end} is committed"
             );
             return Err(InvariantViolation { rule: RULE, what });
         }

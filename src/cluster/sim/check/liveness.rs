@@ -8,6 +8,7 @@
 //! First this is checked while one broker stays down: every partition that can have a leader has
 //! one and makes progress.
 
+use super::list_or_none;
 use crate::clients::{OwnedPartitions, SimClient, SimClientId, SimClientRole, SimGroupMember};
 use crate::world::{SimBroker, SimProcessState, World};
 use kafkarium_client::metadata::TopicPartition;
@@ -177,8 +178,9 @@ fn find_share_group_blocker(world: &World) -> Option<String> {
                 let group = &config.group;
                 let name = &config.topic;
                 let partition = partition.partition;
+                let [stored, end] = [stored, end].map(list_or_none);
                 return Some(format!(
-                    "{group} is done with {name}-{partition} up to {stored:?} of {end:?}"
+                    "{group} has the start offset {stored} in {name}-{partition}, which ends at {end}"
                 ));
             }
         }
@@ -202,22 +204,27 @@ fn find_partition_blocker(
         let name = format!("{}-{}", topic.name, partition.partition);
         let Some(leader) = state.leader else { return Some(format!("{name} has no leader")) };
         if state.is_reassigning() && !down.is_some_and(|down| state.replicas.contains(&down)) {
-            let adding = &state.adding;
-            let removing = &state.removing;
-            return Some(format!("{name} is still moving: {adding:?} come, {removing:?} go"));
+            let adding = list_or_none(&state.adding);
+            let removing = list_or_none(&state.removing);
+            return Some(format!(
+                "{name} is still moving: it adds {adding} and removes {removing}"
+            ));
         }
 
         let live: Vec<BrokerId> =
             state.replicas.iter().copied().filter(|id| Some(*id) != down).collect();
         if !live.iter().all(|id| state.isr.contains(id)) || state.isr.len() != live.len() {
-            return Some(format!("{name} misses an in-sync replica: {:?} of {live:?}", state.isr));
+            let isr = list_or_none(&state.isr);
+            let live = list_or_none(&live);
+            return Some(format!("{name} has the ISR {isr}, but its running replicas are {live}"));
         }
 
         let end =
             |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map(|log| log.end_offset);
         let ends: Vec<Option<i64>> = live.iter().map(end).collect();
         if ends.windows(2).any(|pair| pair[0] != pair[1]) {
-            return Some(format!("{name} ends differently: {ends:?}"));
+            let ends = list_or_none(ends.into_iter().map(list_or_none));
+            return Some(format!("the replicas of {name} end at different offsets: {ends}"));
         }
 
         if let Some(missing) =

@@ -40,6 +40,7 @@ use crate::clients::SimClient;
 use crate::world::{SimStepOutcome, World};
 use history::SimNewlyCommittedBatches;
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_observer::rules::list_or_none;
 
 pub(crate) use history::{CommittedBatchHistory, SimCommittedBatch};
 pub(crate) use kafkarium_observer::rules::InvariantViolation;

@@ -5,6 +5,7 @@
 //! TransfersBalance: of a committed transfer both sides are read, of an aborted one none, and of
 //! one with an unknown end both or none, so the sum of all accounts never changes.
 
+use super::list_or_none;
 use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::clients::{SimClient, SimClientId, SimClientRole, SimConsumer, SimTxnTestRecord};
 use crate::world::World;
@@ -76,8 +77,11 @@ impl ReadCommittedChecker {
                 .collect();
             let expected: Vec<i64> = decided.visible_between(from, next).collect();
             if read != expected {
-                let what =
-                    format!("{id} from {from} to {next}: read {read:?}, committed is {expected:?}");
+                let [read, expected] = [read, expected].map(list_or_none);
+                let what = format!(
+                    "{id} from {from} to {next}: the offsets read are {read}, but the committed \
+                     ones are {expected}"
+                );
                 return Err(InvariantViolation { rule: RULE, what });
             }
         }
@@ -162,9 +166,15 @@ fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), Invarian
                 Some(TransactionOutcome::Unknown(_)) | None => is_complete || legs.is_empty(),
             };
             if !is_right {
+                let outcome = match outcome {
+                    Some(TransactionOutcome::Committed(_)) => "was committed",
+                    Some(TransactionOutcome::Aborted) => "was aborted",
+                    Some(TransactionOutcome::Unknown(_)) | None => "has an unknown outcome",
+                };
                 let what = format!(
-                    "transfer {number} of client {} ended as {outcome:?}, read were {legs:?}",
-                    id.0
+                    "transfer {number} of client {} {outcome}, but the amounts read are {}",
+                    id.0,
+                    list_or_none(legs)
                 );
                 return Err(InvariantViolation { rule: SUM_RULE, what });
             }

@@ -3,6 +3,7 @@
 //! after a truncation. Metadata is applied from the first record on, and compared when the cluster
 //! is idle (redpanda#31483).
 
+use super::list_or_none;
 use crate::check::InvariantViolation;
 use crate::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_base::config::TopicConfig;
@@ -91,9 +92,23 @@ fn check_producers(
         return Ok(());
     }
 
+    let [live, replayed] =
+        [live, replayed].map(|all| list_or_none(all.iter().map(describe_producer)));
     let what =
-        format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
+        format!("{partition} on broker {id}: the producers are {live}, but the log has {replayed}");
     Err(InvariantViolation { rule: RULE, what })
+}
+
+fn describe_producer(producer: &DescribedProducerState) -> String {
+    format!(
+        "{} (epoch {}, sequence {}, timestamp {}, coordinator epoch {}, transaction start {})",
+        producer.producer_id,
+        producer.producer_epoch,
+        producer.last_sequence,
+        producer.last_timestamp,
+        producer.coordinator_epoch,
+        list_or_none(producer.transaction_start_offset())
+    )
 }
 
 /// Compares a broker's metadata with a replay of its metadata log. A log that begins with a

@@ -3,6 +3,7 @@
 //! (`ReplicationQuorumSuperset` of the KIP-966 model). Checked when a high watermark or the
 //! metadata has changed.
 
+use super::list_or_none;
 use crate::check::InvariantViolation;
 use crate::check::committed_metadata::NewestAppliedMetadata;
 use crate::world::{SimStepOutcome, World};
@@ -52,9 +53,10 @@ fn check_leader(
         let left_out = state.isr.iter().find(|member| !replica.maximal_isr.contains(member));
         if is_this_term && let Some(member) = left_out {
             let what = format!(
-                "{id}: the controller counts {:?} as in sync, leader {leader} waits for {:?} and \
+                "{id}: the controller counts {} as in sync, but leader {leader} waits for {} and \
                  not for {member}",
-                state.isr, replica.maximal_isr
+                list_or_none(&state.isr),
+                list_or_none(&replica.maximal_isr)
             );
             return Err(InvariantViolation { rule: RULE, what });
         }

@@ -298,7 +298,8 @@ impl SimProducer {
         );
         if is_a_bug {
             let what = format!(
-                "an idempotent producer that repeats faithfully got {error} ({delivery:?})"
+                "an idempotent producer that repeats faithfully got {error} for its record {}",
+                delivery.record
             );
             self.violation.get_or_insert(what);
         }
