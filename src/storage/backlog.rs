@@ -380,8 +380,11 @@ impl WriteAheadJournal {
         let can_wait = self.unflushed_bytes() < options.flush_bytes / LIGHT_LOAD_DIVISOR
             && !shared.disk_space.is_full();
 
-        // The space of deleted records is free only after their flush.
-        if shared.start_offsets.has_deletions() || !(can_wait || self.is_synced()) {
+        // The space of deleted records is free only after their flush. The small steps of a steady
+        // retention can wait, because the file would not shrink for them.
+        let frees_space = shared.start_offsets.has_large_deletion()
+            || (shared.start_offsets.has_deletions() && shared.disk_space.is_scarce_after(0));
+        if frees_space || !(can_wait || self.is_synced()) {
             return (since + options.flush_interval, FlushThreadTaskKind::Flush);
         }
 
@@ -702,6 +705,22 @@ mod tests {
 
         assert!(task_after(&mut journal, 2, &shared).is_none());
         assert!(matches!(task_after(&mut journal, 30, &shared), Some(FlushThreadTask::Flush(_))));
+    }
+
+    #[test]
+    fn a_large_deletion_is_flushed_within_a_second_and_later_writes_wait_again() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let mut journal = new_journal(directory.path());
+        let options = StoreOptions::default();
+        let shared = DiskStoreShared::default();
+
+        append(&mut journal, 100, &options, &shared);
+        shared.start_offsets.record_large_deletion(1);
+        assert!(matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Flush(_))));
+
+        shared.start_offsets.take_for_flush(1);
+        append(&mut journal, 100, &options, &shared);
+        assert!(matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Sync { .. })));
     }
 
     #[test]

@@ -565,10 +565,27 @@ impl LogReader for DiskStore {
     }
 }
 
+impl DiskStore {
+    /// Whether a write that is not applied yet deletes at least half of a log's offsets.
+    fn deletes_most_of_a_log(&self, op: &StorageOp) -> bool {
+        match op {
+            StorageOp::DeleteLog { .. } => true,
+            StorageOp::Trim { log, start_offset } => self.cache.log(*log).is_some_and(|cached| {
+                *start_offset >= cached.bounds.start.midpoint(cached.bounds.end)
+            }),
+            _ => false,
+        }
+    }
+}
+
 impl LogStore for DiskStore {
     fn write(&mut self, op: StorageOp) {
         self.last_op += 1;
         self.written_bytes += op_batch_size(&op);
+        if self.deletes_most_of_a_log(&op) {
+            self.shared.start_offsets.record_large_deletion(self.last_op);
+        }
+
         self.cache.apply(&op, self.last_op);
         if let Some(log) = op.log_id() {
             self.shared.start_offsets.record_write(&op, self.last_op, self.cache.log(log));

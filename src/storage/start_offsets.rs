@@ -26,6 +26,8 @@ struct LogStartFsyncState {
     synced_starts: SyncedLogStarts,
     /// Grows whenever more starts count.
     version: u64,
+    /// The last unflushed write that has deleted most of a log.
+    large_deletion: Option<WriteSeq>,
 }
 
 /// The starts that count, each with the write that moved it.
@@ -62,7 +64,7 @@ impl UnflushedLogStartOffsets {
 
     /// Counts the starts whose writes are synced. Returns the first write of another one.
     pub(crate) fn mark_synced(&self, synced: WriteSeq) -> Option<WriteSeq> {
-        let LogStartFsyncState { unsynced, synced_starts, version } =
+        let LogStartFsyncState { unsynced, synced_starts, version, .. } =
             &mut *lock_unpoisoned(&self.0);
         let count = unsynced.partition_point(|(number, ..)| *number <= synced);
         if count > 0 {
@@ -80,10 +82,23 @@ impl UnflushedLogStartOffsets {
         !state.unsynced.is_empty() || !state.synced_starts.0.is_empty()
     }
 
+    /// Notes a write that deletes most of a log.
+    pub(crate) fn record_large_deletion(&self, number: WriteSeq) {
+        lock_unpoisoned(&self.0).large_deletion = Some(number);
+    }
+
+    /// Whether such a write waits for its flush.
+    pub(crate) fn has_large_deletion(&self) -> bool {
+        lock_unpoisoned(&self.0).large_deletion.is_some()
+    }
+
     /// The starts for a flush that ends with a write. Those up to that write are forgotten: the
     /// database gets them.
     pub(crate) fn take_for_flush(&self, last_op: WriteSeq) -> SyncedLogStarts {
-        let synced_starts = &mut lock_unpoisoned(&self.0).synced_starts;
+        let LogStartFsyncState { synced_starts, large_deletion, .. } =
+            &mut *lock_unpoisoned(&self.0);
+        large_deletion.take_if(|number| *number <= last_op);
+
         let taken = synced_starts.clone();
         synced_starts.0.retain(|_, (moved, _)| *moved > last_op);
         taken
