@@ -9,13 +9,14 @@
 //! call of the handle waits for a broker longer than its documentation states.
 //!
 //! Not here: drawing and parsing.
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod acceptor;
 mod ack_audit;
 mod advertised;
+mod allocator;
 mod api;
 mod backend;
 mod broker_sockets;

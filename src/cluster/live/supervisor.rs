@@ -9,6 +9,7 @@
 //! (`fault_injection.rs`), views (`observer_feed.rs`).
 
 use crate::acceptor::{self, BrokerSockets};
+use crate::allocator::release_free_memory;
 use crate::backend::ObserverThread;
 use crate::broker_sockets::{bind_all_ports, bind_error, bind_extra_listeners};
 use crate::broker_thread::{BrokerThreadResult, BrokerThreadSetup, StoreLocation, run_broker};
@@ -411,6 +412,7 @@ impl Supervisor {
             });
             status.set_phase(BrokerThreadLifecycleState::Ended(end.reason.clone()));
             host.history.mark_changed();
+            release_free_memory();
             end
         })?;
         slot.thread = Some(thread);
