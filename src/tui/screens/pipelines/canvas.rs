@@ -261,19 +261,36 @@ pub(super) fn draw_edges(
     draw_traffic_labels(pen, pipelines, plan, &drawn, &wires);
 }
 
+/// For each column, the places whose lines change their row, in the order in which they turn from
+/// left to right. A line has to leave a row before another one enters it, or they look like one. So
+/// the top one of the rising lines turns first, and the bottom one of the falling lines.
+fn turn_order(plan: &PipelineGraphLayout) -> BTreeMap<usize, Vec<usize>> {
+    let row_of = |slot: usize| plan.slots[slot].row;
+    let mut rising = BTreeSet::new();
+    let mut falling = BTreeSet::new();
+    for &GraphEdgeSegment { from, to, .. } in &plan.segments {
+        if row_of(to) < row_of(from) {
+            rising.insert((row_of(from), from));
+        } else if row_of(to) > row_of(from) {
+            falling.insert((row_of(from), from));
+        }
+    }
+
+    let only_rising = rising.difference(&falling);
+    let mut turns: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for &(_, slot) in only_rising.chain(falling.iter().rev()) {
+        turns.entry(plan.slots[slot].column).or_default().push(slot);
+    }
+    turns
+}
+
 /// The segments of lines whose two ends are visible, with their cells on the screen.
 fn visible_segments<'a>(
     plan: &'a PipelineGraphLayout,
     grid: &PipelineNodeGrid,
 ) -> Vec<VisibleEdgeSegment<'a>> {
     let mut drawn = Vec::new();
-    // Lines from different places turn at different columns, so that users can follow them.
-    let mut turns: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
-    for segment in &plan.segments {
-        if plan.slots[segment.from].row != plan.slots[segment.to].row {
-            turns.entry(plan.slots[segment.from].column).or_default().insert(segment.from);
-        }
-    }
+    let turns = turn_order(plan);
 
     for segment in &plan.segments {
         let from = &plan.slots[segment.from];
@@ -371,5 +388,22 @@ mod tests {
         wires.add_edge((0, 4), (6, 0), 3, true);
         let at = |x, y| line_glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
         assert_eq!([at(0, 4), at(3, 4), at(3, 2), at(3, 0), at(5, 0)], ["━", "┛", "┃", "┏", "━"]);
+    }
+
+    /// The order of the turns of lines between two columns, each given by its two rows.
+    fn order_of(lines: &[(usize, usize)]) -> Vec<usize> {
+        let mut plan = PipelineGraphLayout::default();
+        for (line, &(from_row, to_row)) in lines.iter().enumerate() {
+            plan.slots.push(PipelineGraphPosition { node: None, column: 0, row: from_row });
+            plan.slots.push(PipelineGraphPosition { node: None, column: 1, row: to_row });
+            plan.segments.push(GraphEdgeSegment { from: 2 * line, to: 2 * line + 1, line });
+        }
+        turn_order(&plan)[&0].iter().map(|slot| plan.slots[*slot].row).collect()
+    }
+
+    #[test]
+    fn a_line_leaves_its_row_before_the_next_one_enters_it() {
+        assert_eq!(order_of(&[(2, 1), (0, 0), (1, 0), (3, 2)]), [1, 2, 3]);
+        assert_eq!(order_of(&[(0, 1), (2, 3), (1, 2)]), [2, 1, 0]);
     }
 }
