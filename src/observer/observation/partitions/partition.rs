@@ -751,6 +751,10 @@ impl ObservedPartition {
             BrokerAvailability::Dead => return ReplicaSyncStatus::Dead,
             BrokerAvailability::Suspended => return ReplicaSyncStatus::Suspended,
             BrokerAvailability::Starting => return ReplicaSyncStatus::Starting,
+            // Its last report may be from before a restart, so only the metadata counts.
+            BrokerAvailability::OnlyListed if !in_isr && leader != Some(broker) => {
+                return ReplicaSyncStatus::OutOfSync;
+            }
             BrokerAvailability::Up { .. } | BrokerAvailability::OnlyListed => {}
         }
 
