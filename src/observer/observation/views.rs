@@ -14,7 +14,8 @@ use kafkarium_view::assessment::Finding;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::{
     BrokerCard, ClusterHostView, ClusterView, PartitionDetailRequest, PartitionDetailView,
-    PartitionHealthCounts, PipelineGraph, TopicSort, ViewChangeLevel, ViewRequest,
+    PartitionHealthCounts, PipelineGraph, TimelineEventKind, TopicSort, ViewChangeLevel,
+    ViewRequest,
 };
 use std::sync::Arc;
 
@@ -185,12 +186,31 @@ impl Observer {
 
     /// The events after the one with this number.
     pub fn events_after(&self, after: u64) -> EventPage {
-        self.timeline.events_after(after)
+        let mut page = self.timeline.events_after(after);
+
+        let mut events = page.events.iter_mut().map(|event| &mut event.json);
+        if let Some(event) =
+            events.find(|event| event["event"] == TimelineEventKind::RuleBroken.name())
+        {
+            event["sentence"] = event["text"].clone();
+            if let Some(text) = self.rules.legacy_event_text() {
+                event["text"] = text.into();
+            }
+        }
+        page
     }
 
     /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since
     /// 1970 UTC, `kind`, `topic`, `partition`, `broker`, `consumer_group` and `text`.
     pub fn event_log_json(&self) -> Vec<serde_json::Value> {
-        self.timeline.event_log_json()
+        let mut rows = self.timeline.event_log_json();
+
+        if let Some(text) = self.rules.legacy_event_text()
+            && let Some(row) =
+                rows.iter_mut().find(|row| row["kind"] == TimelineEventKind::RuleBroken.name())
+        {
+            row["text"] = text.into();
+        }
+        rows
     }
 }

@@ -40,7 +40,7 @@ impl ElectionSafetyChecker {
         }
 
         let what = format!("{leader} and {broker} both lead {partition} in epoch {epoch}");
-        Err(InvariantViolation { rule: RULE, what })
+        Err(InvariantViolation::new(RULE, what))
     }
 
     pub(super) fn forget_deleted_topics(&mut self, image: &MetadataImage) {

@@ -33,7 +33,7 @@ impl HighWatermarkChecker {
                 "{partition} in epoch {leader_epoch} on broker {leader}: from {last} back to \
                  {offset}"
             );
-            return Err(InvariantViolation { rule: RULE, what });
+            return Err(InvariantViolation::new(RULE, what));
         }
         *last = offset;
         forget_old_epochs(&mut self.last, (partition, leader_epoch));
@@ -76,7 +76,7 @@ pub fn check_within_log(
         return Ok(());
     }
     let what = format!("{partition} on broker {broker}: {offset} is beyond the log end {end}");
-    Err(InvariantViolation { rule: RULE, what })
+    Err(InvariantViolation::new(RULE, what))
 }
 
 /// Checks that a leader epoch does not begin with a high watermark beyond the log end.
@@ -92,7 +92,7 @@ pub fn check_epoch_start(broker: BrokerId, kind: &EventKind) -> Result<(), Invar
                 "{partition} in epoch {leader_epoch} on broker {broker}: begins at \
                  {high_watermark}, beyond the log end {log_end}"
             );
-            Err(InvariantViolation { rule: RULE, what })
+            Err(InvariantViolation::new(RULE, what))
         }
         _ => Ok(()),
     }

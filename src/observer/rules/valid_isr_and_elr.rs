@@ -38,10 +38,9 @@ pub fn build_violation(
 ) -> InvariantViolation {
     let isr = list_or_none(&state.isr);
     let elr = list_or_none(&state.elr);
-    InvariantViolation {
-        rule: RULE,
-        what: format!("{topic}-{}: {wrong} (ISR {isr}; ELR {elr})", id.partition),
-    }
+    InvariantViolation::new(RULE, format!("{wrong} (ISR {isr}; ELR {elr})"))
+        .with_legacy_what(format!("{wrong}, ISR {:?}, ELR {:?}", state.isr, state.elr))
+        .with_prefix(&format!("{topic}-{}: ", id.partition))
 }
 
 fn describe_malformed(state: &PartitionState, needed: impl Fn() -> usize) -> Option<String> {

@@ -85,7 +85,7 @@ impl Verdicts {
             format!("{kind} ({count} in all), at {first_at_ms} ms: {first}")
         };
         let what = self.mistakes.iter().map(line).collect::<Vec<_>>().join("\n");
-        self.mistakes.first().map(|first| InvariantViolation { rule: first.rule, what })
+        self.mistakes.first().map(|first| InvariantViolation::new(first.rule, what))
     }
 }
 

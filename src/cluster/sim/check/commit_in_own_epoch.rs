@@ -25,7 +25,7 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), Invar
                 "broker {id}, leader in epoch {own_epoch}, commits up to {offset} by a record of \
                  epoch {epoch}"
             );
-            return Err(InvariantViolation { rule: "CommitInOwnEpoch", what });
+            return Err(InvariantViolation::new("CommitInOwnEpoch", what));
         }
     }
     Ok(())

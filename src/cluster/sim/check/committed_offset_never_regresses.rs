@@ -115,7 +115,7 @@ impl OffsetCommitRegressionChecker {
                     let what = format!(
                         "{partition} is forgotten for {group} at {at}, and no client asked for it"
                     );
-                    return Err(InvariantViolation { rule: RULE, what });
+                    return Err(InvariantViolation::new(RULE, what));
                 }
             }
         }
@@ -134,7 +134,7 @@ impl OffsetCommitRegressionChecker {
                     "{partition} of {group} goes from {} back to {} at {}",
                     before.offset, logged.offset, logged.at
                 );
-                Err(InvariantViolation { rule: RULE, what })
+                Err(InvariantViolation::new(RULE, what))
             }
             _ => Ok(()),
         }
@@ -159,6 +159,13 @@ impl OffsetCommitRegressionChecker {
                 && *generation >= acknowledged.generation
                 && received < acknowledged.offset
             {
+                let legacy = format!(
+                    "client {} has to continue in {partition} at {offset:?} in generation \
+                     {generation}: {} was acknowledged in {}",
+                    client.id().0,
+                    acknowledged.offset,
+                    acknowledged.generation
+                );
                 let what = format!(
                     "client {} has to continue in {partition} at {received} in generation \
                      {generation}: {} was acknowledged in {}",
@@ -166,7 +173,7 @@ impl OffsetCommitRegressionChecker {
                     acknowledged.offset,
                     acknowledged.generation
                 );
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy));
             }
 
             if received > acknowledged.offset {
@@ -188,7 +195,7 @@ impl OffsetCommitRegressionChecker {
                     "{partition} of {group}: {acknowledged} was acknowledged, the log says \
                      {committed}"
                 );
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
         Ok(())

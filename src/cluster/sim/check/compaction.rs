@@ -247,7 +247,7 @@ fn is_compacted(image: &MetadataImage, partition: PartitionId) -> bool {
 }
 
 fn build_violation(partition: PartitionId, id: BrokerId, what: &str) -> InvariantViolation {
-    InvariantViolation { rule: RULE, what: format!("{partition} on broker {id}: {what}") }
+    InvariantViolation::new(RULE, format!("{partition} on broker {id}: {what}"))
 }
 
 #[cfg(test)]

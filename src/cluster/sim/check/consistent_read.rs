@@ -27,7 +27,7 @@ pub(crate) fn check(
                  what was committed there",
                 header.base_offset, header.leader_epoch
             );
-            return Err(InvariantViolation { rule: "ConsistentRead", what });
+            return Err(InvariantViolation::new("ConsistentRead", what));
         }
     }
     Ok(())

@@ -75,8 +75,8 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
         longest = longest.max(log.batches.len());
         let replayed = replay_groups(log);
         if *shard.appended_image() != replayed {
-            let what = describe_difference(shard.appended_image(), &replayed);
-            return Err(build_violation(id, log, shard.id().partition, &what));
+            let violation = describe_difference(shard.appended_image(), &replayed);
+            return Err(violation.with_prefix(&difference_prefix(id, log, shard.id().partition)));
         }
     }
 
@@ -94,29 +94,17 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
         let replayed = replay_transactions(log);
         let differs = |id: &&String| live.get(*id) != replayed.get(*id);
         if let Some(name) = live.keys().chain(replayed.keys()).find(differs) {
-            return Err(build_violation(
-                id,
-                log,
-                shard.partition_id().partition,
-                &format!("the state of {name}"),
-            ));
+            let prefix = difference_prefix(id, log, shard.partition_id().partition);
+            return Err(InvariantViolation::new(RULE, format!("{prefix}the state of {name}")));
         }
     }
 
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
 }
 
-fn build_violation(
-    id: BrokerId,
-    log: &SimDiskPartitionLog,
-    partition: i32,
-    what: &str,
-) -> InvariantViolation {
-    let what = format!(
-        "{}-{partition} on broker {id}: its coordinator differs from the log in {what}",
-        log.topic
-    );
-    InvariantViolation { rule: RULE, what }
+/// The beginning of the description of a difference.
+fn difference_prefix(id: BrokerId, log: &SimDiskPartitionLog, partition: i32) -> String {
+    format!("{}-{partition} on broker {id}: its coordinator differs from the log in ", log.topic)
 }
 
 /// The state that a log of `__consumer_offsets` produces.
@@ -169,14 +157,17 @@ fn replay_transactions(log: &SimDiskPartitionLog) -> BTreeMap<String, Bytes> {
     states
 }
 
-fn describe_difference(live: &GroupShardImage, replayed: &GroupShardImage) -> String {
+fn describe_difference(live: &GroupShardImage, replayed: &GroupShardImage) -> InvariantViolation {
     let names = live.groups().chain(replayed.groups()).map(|(name, _)| name);
-    match names.into_iter().find(|name| live.group(name) != replayed.group(name)) {
-        Some(name) => match (live.group(name), replayed.group(name)) {
-            (None, _) => format!("group {name} is only in the log"),
-            (_, None) => format!("group {name} is not in the log"),
-            _ => format!("group {name} has other members or offsets in the log"),
-        },
-        None => "offsets of open transactions".to_owned(),
-    }
+    let Some(name) = names.into_iter().find(|name| live.group(name) != replayed.group(name)) else {
+        return InvariantViolation::new(RULE, "offsets of open transactions".to_owned());
+    };
+
+    let what = match (live.group(name), replayed.group(name)) {
+        (None, _) => format!("group {name}, which is only in the log"),
+        (_, None) => format!("group {name}, which is not in the log"),
+        _ => format!("the members or offsets of group {name}"),
+    };
+    let legacy = format!("group {name}: {:?} and {:?}", live.group(name), replayed.group(name));
+    InvariantViolation::new(RULE, what).with_legacy_what(legacy)
 }

@@ -52,10 +52,10 @@ pub(super) fn check_final(
         let is_gone = image.partition(*partition).is_none();
         let may_be_deleted = |name| operator.is_some_and(|one| one.may_have_deleted_topic(name));
         if is_gone && !history.names_of_topic(partition.topic).any(may_be_deleted) {
-            return Err(InvariantViolation {
-                rule: RULE,
-                what: format!("{partition} is gone, and its topic was not deleted"),
-            });
+            return Err(InvariantViolation::new(
+                RULE,
+                format!("{partition} is gone, and its topic was not deleted"),
+            ));
         }
     }
     Ok(())
@@ -86,5 +86,5 @@ fn check_start_offset(
         "{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and \
          is committed"
     );
-    Err(InvariantViolation { rule: RULE, what })
+    Err(InvariantViolation::new(RULE, what))
 }

@@ -81,7 +81,7 @@ impl QuorumElectionChecker {
                 let what = format!(
                     "broker {broker} votes for {first} and for {candidate} in epoch {epoch}"
                 );
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
         Ok(())

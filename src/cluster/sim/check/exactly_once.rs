@@ -32,7 +32,7 @@ impl ExactlyOnceChecker {
                      {partition}",
                     done.offset, done.partition
                 );
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
 
@@ -77,7 +77,7 @@ impl ExactlyOnceChecker {
                         "nothing was made of the record at {offset} of {input}-{}",
                         partition.partition
                     );
-                    return Err(InvariantViolation { rule: RULE, what });
+                    return Err(InvariantViolation::new(RULE, what));
                 }
             }
         }

@@ -47,7 +47,7 @@ impl SimHighWatermarkChecker {
                     "{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the \
                      log end {end}"
                 );
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
         Ok(())

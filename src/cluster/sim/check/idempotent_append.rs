@@ -71,7 +71,7 @@ impl IdempotenceChecker {
                         before.last_sequence(),
                         before.base_offset
                     );
-                    return Err(InvariantViolation { rule: "IdempotentAppend", what });
+                    return Err(InvariantViolation::new("IdempotentAppend", what));
                 }
             }
         }

@@ -40,7 +40,7 @@ pub(super) fn check(
                     "{partition}: broker {leader} has committed up to {end}; broker {member} in \
                      the ELR has up to {own_end}"
                 );
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
     }
@@ -54,6 +54,10 @@ pub(super) fn check(
         let EventKind::Truncated { partition, from, to, reason } = event.kind else { continue };
         let end = history.end_offset(partition);
         if to < end.min(from) && metadata.is_in_isr_or_elr(partition, id) {
+            let legacy = format!(
+                "{partition}: broker {id} may be made the leader and cut its log from {from} to \
+                 {to} ({reason:?}), {end} is committed"
+            );
             let cause = match reason {
                 TruncationReason::DivergingEpoch => "a diverging epoch",
                 TruncationReason::OutOfRange => "an offset out of range",
@@ -64,7 +68,7 @@ pub(super) fn check(
                 "{partition}: broker {id} may be made the leader and cut its log from {from} to \
                  {to} because of {cause}, although {end} is committed"
             );
-            return Err(InvariantViolation { rule: RULE, what });
+            return Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy));
         }
     }
     Ok(())
@@ -93,7 +97,7 @@ fn check_new_isr_members(
                     "{id}: broker {member} joins the ISR with records up to {own_end}; {end} is \
                      committed"
                 );
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
     }

@@ -23,7 +23,7 @@ pub(super) fn check(
                 continue;
             }
             let what = format!("broker {leader} leads {partition} and has no log of it");
-            return Err(InvariantViolation { rule: "LeaderCompleteness", what });
+            return Err(InvariantViolation::new("LeaderCompleteness", what));
         };
 
         let is_required = |batch: &&SimCommittedBatch| {
@@ -36,7 +36,7 @@ pub(super) fn check(
                      committed record at {} of epoch {}",
                     batch.header.base_offset, batch.header.leader_epoch
                 );
-                return Err(InvariantViolation { rule: "LeaderCompleteness", what });
+                return Err(InvariantViolation::new("LeaderCompleteness", what));
             }
         }
     }

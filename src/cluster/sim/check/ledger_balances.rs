@@ -22,7 +22,7 @@ pub(super) fn check(world: &World) -> Result<(), InvariantViolation> {
         }
         None => format!("read twice: {}, out of order: {}", counts.duplicated, counts.reordered),
     };
-    Err(InvariantViolation { rule: RULE, what })
+    Err(InvariantViolation::new(RULE, what))
 }
 
 /// After healing, when every reader has read to the end.
@@ -32,5 +32,5 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
         return Ok(());
     }
     let what = format!("{} records were acknowledged, {} were read", counts.acked, counts.readable);
-    Err(InvariantViolation { rule: RULE, what })
+    Err(InvariantViolation::new(RULE, what))
 }

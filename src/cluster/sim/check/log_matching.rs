@@ -106,7 +106,7 @@ fn compare_replicas(
                         theirs.base_offset,
                         theirs.leader_epoch
                     );
-                    return Err(InvariantViolation { rule: "LogMatching", what });
+                    return Err(InvariantViolation::new("LogMatching", what));
                 }
             }
         }

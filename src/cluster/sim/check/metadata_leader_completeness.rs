@@ -33,7 +33,7 @@ pub(super) fn check(
                     "broker {id} leads the quorum in epoch {epoch} without the committed record \
                      at {offset} of epoch {batch_epoch}"
                 );
-                return Err(InvariantViolation { rule: "MetadataLeaderCompleteness", what });
+                return Err(InvariantViolation::new("MetadataLeaderCompleteness", what));
             }
         }
     }

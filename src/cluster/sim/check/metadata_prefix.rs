@@ -87,7 +87,7 @@ impl MetadataPrefixChecker {
                      of epoch {}",
                     header.base_offset, ours.epoch, theirs.broker, theirs.epoch
                 );
-                return Err(InvariantViolation { rule: "MetadataPrefix", what });
+                return Err(InvariantViolation::new("MetadataPrefix", what));
             }
         }
 

@@ -25,11 +25,8 @@ impl RecordLossChecker {
         client: &SimClient,
     ) -> Result<(), InvariantViolation> {
         let id = client.id();
-        if let Some(what) = client.violation() {
-            return Err(InvariantViolation {
-                rule: "IdempotentAppend",
-                what: format!("client {}: {what}", id.0),
-            });
+        if let Some(violation) = client.violation() {
+            return Err(violation.with_prefix(&format!("client {}: ", id.0)));
         }
 
         let Some(producer) = client.as_producer() else { return Ok(()) };
@@ -50,7 +47,7 @@ impl RecordLossChecker {
                      there",
                     id.0
                 );
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
 
@@ -86,7 +83,7 @@ pub(super) fn check_final(
                 "{partition}: committed at {}, gone from broker {leader}",
                 batch.header.base_offset
             );
-            return Err(InvariantViolation { rule: RULE, what });
+            return Err(InvariantViolation::new(RULE, what));
         }
     }
     Ok(())

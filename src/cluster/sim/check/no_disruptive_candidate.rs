@@ -52,7 +52,7 @@ impl PreVoteChecker {
         let what = format!(
             "broker {id} raises the epoch to {epoch}, and has reached no majority since {since}"
         );
-        Err(InvariantViolation { rule: "NoDisruptiveCandidate", what })
+        Err(InvariantViolation::new("NoDisruptiveCandidate", what))
     }
 
     /// Notes since when each voter is isolated. The time restarts when one of its links opens.

@@ -40,7 +40,7 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
                  partitions",
                 led.len()
             );
-            return Err(InvariantViolation { rule: RULE, what });
+            return Err(InvariantViolation::new(RULE, what));
         }
     }
     Ok(())

@@ -26,7 +26,7 @@ pub(super) fn check(world: &World, client: &SimClient) -> Result<(), InvariantVi
                 "{partition} is owned in {} by {} in generation {} and by {} in {}",
                 one.group, one.member, one.generation, other.member, other.generation
             );
-            return Err(InvariantViolation { rule: RULE, what });
+            return Err(InvariantViolation::new(RULE, what));
         }
     }
     Ok(())

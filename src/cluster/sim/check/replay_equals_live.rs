@@ -69,7 +69,7 @@ fn check_producers(
         // Damage that no reader has found yet.
         Err(error) if error.damaged.is_some() => return Ok(()),
         Err(error) => {
-            return Err(InvariantViolation { rule: RULE, what: format!("broker {id}: {error}") });
+            return Err(InvariantViolation::new(RULE, format!("broker {id}: {error}")));
         }
     };
 
@@ -92,11 +92,13 @@ fn check_producers(
         return Ok(());
     }
 
+    let legacy =
+        format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
     let [live, replayed] =
         [live, replayed].map(|all| list_or_none(all.iter().map(describe_producer)));
     let what =
         format!("{partition} on broker {id}: the producers are {live}, but the log has {replayed}");
-    Err(InvariantViolation { rule: RULE, what })
+    Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy))
 }
 
 fn describe_producer(producer: &DescribedProducerState) -> String {
@@ -121,10 +123,8 @@ fn check_metadata(
     let Some(log) = node.disk.log(LogId::METADATA).filter(|log| log.start_offset == 0) else {
         return Ok(());
     };
-    let broken = |what: String| InvariantViolation {
-        rule: RULE,
-        what: format!("metadata on broker {id}: {what}"),
-    };
+    let broken =
+        |what: String| InvariantViolation::new(RULE, format!("metadata on broker {id}: {what}"));
 
     let mut image = MetadataImage::default();
     let mut delta = MetadataDelta::default();

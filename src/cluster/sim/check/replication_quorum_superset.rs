@@ -52,13 +52,18 @@ fn check_leader(
             replica.role == ReplicaRole::Leader && replica.leader_epoch == state.leader_epoch;
         let left_out = state.isr.iter().find(|member| !replica.maximal_isr.contains(member));
         if is_this_term && let Some(member) = left_out {
+            let legacy = format!(
+                "{id}: the controller counts {:?} as in sync, leader {leader} waits for {:?} and \
+                 not for {member}",
+                state.isr, replica.maximal_isr
+            );
             let what = format!(
                 "{id}: the controller counts {} as in sync, but leader {leader} waits for {} and \
                  not for {member}",
                 list_or_none(&state.isr),
                 list_or_none(&replica.maximal_isr)
             );
-            return Err(InvariantViolation { rule: RULE, what });
+            return Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy));
         }
     }
     Ok(())

@@ -165,7 +165,7 @@ impl ShareGroupChecker {
                         "the record at {offset} of {} is accepted twice",
                         delivery.partition
                     );
-                    return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
+                    return Err(InvariantViolation::new(ACCEPTED_ONCE, what));
                 }
             }
         }
@@ -207,7 +207,7 @@ impl ShareGroupChecker {
                 "the record at {offset} of {} is given out although it was accepted",
                 delivery.partition
             );
-            return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
+            return Err(InvariantViolation::new(ACCEPTED_ONCE, what));
         }
 
         self.check_not_held(world, client, member, delivery)
@@ -252,7 +252,7 @@ impl ShareGroupChecker {
                     "client {id} has {first} to {last} of {partition}, and client {} too",
                     client.id().0
                 );
-                return Err(InvariantViolation { rule: ONE_MEMBER, what });
+                return Err(InvariantViolation::new(ONE_MEMBER, what));
             }
         }
         Ok(())
@@ -302,7 +302,7 @@ impl ShareGroupChecker {
                     let what = format!(
                         "no member of {group} ever accepted the record at {offset} of {partition}"
                     );
-                    return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
+                    return Err(InvariantViolation::new(ACCEPTED_ONCE, what));
                 }
             }
         }

@@ -62,7 +62,7 @@ impl StrongIsrChecker {
                         "{partition}: committed at {offset} by broker {leader}, but {member} in \
                          the ISR lacks it"
                     );
-                    return Err(InvariantViolation { rule: "StrongIsr", what });
+                    return Err(InvariantViolation::new("StrongIsr", what));
                 }
             }
         }

@@ -208,7 +208,7 @@ fn check_actions(
                 );
                 let what =
                     format!("without {}, a user cannot {action}: {error}", join_ids(&unavailable));
-                return Err(InvariantViolation { rule: RULE, what });
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
     }

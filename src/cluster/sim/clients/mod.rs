@@ -35,12 +35,16 @@ pub(crate) use share_member::{SimShareMember, SimShareMemberConfig};
 pub(crate) use topic_creator::{NewTopic, SimTopicCreator};
 pub(crate) use transfer_producer::{BankTransferConfig, BankTransferLeg, BankTransferProducer};
 
+use crate::check::InvariantViolation;
 use crate::clients::connections::SimConnectionPool;
 use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_client::{Client, ClientRequestResult};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger::Ledger;
 use std::time::Duration;
+
+/// The rule that is broken when a client gets an error that no fault explains.
+const CLIENT_ERROR_RULE: &str = "IdempotentAppend";
 
 /// The group of `RandomOffsetCommitter`: its offsets are committed and deleted at random, and only
 /// have to match the log.
@@ -227,18 +231,19 @@ impl SimClient {
     }
 
     /// A response that no correct cluster returns.
-    pub fn violation(&self) -> Option<String> {
-        match &self.role {
+    pub fn violation(&self) -> Option<InvariantViolation> {
+        let what = match &self.role {
             SimClientRole::TopicCreator(_)
             | SimClientRole::OffsetCommitter(_)
             | SimClientRole::Command(_)
             | SimClientRole::Operator(_) => None,
-            SimClientRole::Producer(producer) => producer.violation.clone(),
+            SimClientRole::Producer(producer) => return producer.violation.clone(),
             SimClientRole::TransferProducer(transfers) => transfers.violation(),
             SimClientRole::Consumer(consumer) => consumer.violation.clone(),
             SimClientRole::GroupMember(member) => member.violation.clone(),
             SimClientRole::ShareMember(consumer) => consumer.violation.clone(),
-        }
+        };
+        what.map(|what| InvariantViolation::new(CLIENT_ERROR_RULE, what))
     }
 
     /// Ends its time: from now on it only finishes its work.

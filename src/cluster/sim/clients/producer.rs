@@ -1,6 +1,7 @@
 //! A producer that writes a few records of one key at a time, without waiting for acknowledgements.
 
 use super::SimClientId;
+use crate::check::InvariantViolation;
 use bytes::Bytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::{Instant, WallTime};
@@ -98,7 +99,7 @@ pub struct SimProducer {
     pub acked: Vec<SimAckedBatch>,
     /// The offset and the checksum of each batch that was acknowledged with `acks=1`.
     pub(crate) acked_by_leader: Vec<(i64, u32)>,
-    pub(super) violation: Option<String>,
+    pub(super) violation: Option<InvariantViolation>,
 }
 
 impl SimProducer {
@@ -301,7 +302,11 @@ impl SimProducer {
                 "an idempotent producer that repeats faithfully got {error} for its record {}",
                 delivery.record
             );
-            self.violation.get_or_insert(what);
+            let legacy = format!(
+                "an idempotent producer that repeats faithfully got {error} ({delivery:?})"
+            );
+            let violation = InvariantViolation::new(super::CLIENT_ERROR_RULE, what);
+            self.violation.get_or_insert(violation.with_legacy_what(legacy));
         }
     }
 }

@@ -134,7 +134,7 @@ impl SimOptions {
 pub(crate) fn panic_violation(panic: &(dyn Any + Send)) -> InvariantViolation {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it says no more");
-    InvariantViolation { rule: ASSERTION_RULE, what: text.to_owned() }
+    InvariantViolation::new(ASSERTION_RULE, text.to_owned())
 }
 
 /// How a run ended.
@@ -583,10 +583,9 @@ impl SimRun {
                 self.start_brokers_except(None);
                 return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));
             }
-            Some(what) if self.world.now >= deadline => {
+            Some(blocker) if self.world.now >= deadline => {
                 self.phase = SimPhase::Done;
-                let what = format!("without broker {down}, {what}");
-                return Err(InvariantViolation { rule: liveness::RULE, what });
+                return Err(blocker.with_prefix(&format!("without broker {down}, ")));
             }
             Some(_) => {
                 self.start_brokers_except(Some(down));
@@ -608,11 +607,11 @@ impl SimRun {
                 self.phase = SimPhase::Done;
                 self.checkers.check_final(&self.world)?;
             }
-            Some(what) if self.world.now >= deadline => {
+            Some(blocker) if self.world.now >= deadline => {
                 self.phase = SimPhase::Done;
                 return Err(match no_hanging_transaction::find_hanging(&self.world) {
-                    Some(what) => InvariantViolation { rule: no_hanging_transaction::RULE, what },
-                    None => InvariantViolation { rule: liveness::RULE, what },
+                    Some(what) => InvariantViolation::new(no_hanging_transaction::RULE, what),
+                    None => blocker,
                 });
             }
             Some(_) => {
