@@ -3,14 +3,14 @@
 //! old behaviour.
 //!
 //! Invariants: without a mutant this module has no effect. Each value disables one rule.
-//! `Mutant::ALL` has every value, with its effect, its source and the rules that have to find it.
+//! [`MUTANTS`] has every value, with its effect, its source and the rules that have to find it.
 //!
 //! A live host cannot plant a bug: only the simulator calls
 //! [`ClusterConfig::with_mutant`](crate::config::ClusterConfig::with_mutant), no setting does, and
 //! a live host refuses the command `plant`.
 
 /// A planted bug.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::EnumCount)]
 #[expect(missing_docs, reason = "each value is described in the table below")]
 pub enum Mutant {
     TruncateToHighWatermark,
@@ -654,8 +654,7 @@ mod tests {
 
     #[test]
     fn every_mutant_has_one_description_and_a_unique_name() {
-        // The last value of the enum: a value that is added after it without a story is seen here.
-        let count = Mutant::StoppedBrokerNotCounted as usize + 1;
+        let count = <Mutant as strum::EnumCount>::COUNT;
         let mutants: BTreeSet<Mutant> = Mutant::all().collect();
         let names: BTreeSet<&str> = MUTANTS.iter().map(|info| info.name).collect();
         assert_eq!((mutants.len(), names.len(), MUTANTS.len()), (count, count, count));

@@ -92,7 +92,7 @@ fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
 }
 
 /// The order in which screens get a tab if not all fit.
-const TAB_PRIORITY: [Screen; 10] = {
+const TAB_PRIORITY: [Screen; Screen::ALL.len()] = {
     use Screen::{
         Access, Cluster, Faults, Groups, Learn, Partition, Pipelines, Quorum, Topics, Wire,
     };
