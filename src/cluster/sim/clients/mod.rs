@@ -35,10 +35,10 @@ pub(crate) use share_member::{SimShareMember, SimShareMemberConfig};
 pub(crate) use topic_creator::{NewTopic, SimTopicCreator};
 pub(crate) use transfer_producer::{BankTransferConfig, BankTransferLeg, BankTransferProducer};
 
-use crate::check::InvariantViolation;
 use crate::clients::connections::SimConnectionPool;
 use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_client::{Client, ClientRequestResult};
+use kafkarium_observer::rules::InvariantViolation;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger::Ledger;
 use std::time::Duration;

@@ -1,7 +1,6 @@
 //! A producer that writes a few records of one key at a time, without waiting for acknowledgements.
 
 use super::SimClientId;
-use crate::check::InvariantViolation;
 use bytes::Bytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::{Instant, WallTime};
@@ -11,6 +10,7 @@ use kafkarium_client::producer::{
     DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord,
 };
 use kafkarium_command::Acks;
+use kafkarium_observer::rules::InvariantViolation;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
