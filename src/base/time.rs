@@ -8,6 +8,9 @@ use std::time::Duration;
 
 /// A time on a broker's monotonic clock, in nanoseconds since its host's start. The host may slow
 /// or pause the clock, but it never runs backwards.
+///
+/// Arithmetic saturates at [`Instant::NEVER`], because the largest value of an interval is Kafka's
+/// way to turn a check off.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Instant(pub u64);
@@ -16,9 +19,12 @@ impl Instant {
     /// The time of the host's start.
     pub const ZERO: Instant = Instant(0);
 
+    /// The latest time, 584 years after the start. No clock reaches it.
+    pub const NEVER: Instant = Instant(u64::MAX);
+
     /// The time this many milliseconds after the start.
     pub const fn from_millis(milliseconds: u64) -> Instant {
-        Instant(milliseconds * 1_000_000)
+        Instant(milliseconds.saturating_mul(1_000_000))
     }
 
     /// Milliseconds since the start, rounded down.
@@ -33,19 +39,20 @@ impl Instant {
 
     /// The earliest time after the current step.
     pub fn just_after(self) -> Instant {
-        Instant(self.0 + 1_000)
+        Instant(self.0.saturating_add(1_000))
     }
 
     /// This time plus milliseconds.
     pub fn plus_millis(self, milliseconds: u64) -> Instant {
-        Instant(self.0 + milliseconds * 1_000_000)
+        Instant(self.0.saturating_add(Instant::from_millis(milliseconds).0))
     }
 }
 
 impl Add<Duration> for Instant {
     type Output = Instant;
     fn add(self, rhs: Duration) -> Instant {
-        Instant(self.0 + u64::try_from(rhs.as_nanos()).expect("a duration of less than 584 years"))
+        let nanoseconds = u64::try_from(rhs.as_nanos()).unwrap_or(u64::MAX);
+        Instant(self.0.saturating_add(nanoseconds))
     }
 }
 
@@ -105,5 +112,22 @@ impl Wake {
             (Some(a), Some(b)) => Some(a.min(b)),
             (a, b) => a.or(b),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_beyond_the_range_of_the_clock_is_never() {
+        let now = Instant::from_millis(5);
+        let longest_interval_ms = i64::MAX.cast_unsigned();
+
+        assert_eq!(now.plus_millis(7), Instant::from_millis(12));
+        assert_eq!(now.plus_millis(longest_interval_ms), Instant::NEVER);
+        assert_eq!(now + Duration::MAX, Instant::NEVER);
+        assert_eq!(Instant::from_millis(longest_interval_ms), Instant::NEVER);
+        assert_eq!(Instant::NEVER.just_after(), Instant::NEVER);
     }
 }
