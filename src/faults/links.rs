@@ -6,6 +6,10 @@
 //! late, and a request is lost only if its sender gives up first. Retransmissions after a cut
 //! follow at once, without TCP's backoff.
 //!
+//! A broker whose heartbeat times out closes that connection, and a new one needs both directions.
+//! So a cut from the controller to a broker stops the broker's heartbeats too. Other requests still
+//! pass a link whose opposite direction is cut.
+//!
 //! Records and all other messages between brokers have separate connections ([`PeerConnection`]).
 //! If a link reorders, the sender opens a new connection: messages on the old one arrive late,
 //! after newer ones, and a repeated request arrives twice. This module only decides; the host
@@ -135,6 +139,8 @@ struct NetworkLinkQueue {
     held: VecDeque<PeerMessage>,
     /// The messages that a cut has lost, each with the time at which it was sent.
     unacknowledged: VecDeque<(Instant, PeerMessage)>,
+    /// The link is cut, and its receiver has no open connection for heartbeats to its sender.
+    blocks_heartbeats: bool,
     replication: ConnectionBacklog,
     /// All other messages, and those of clients.
     control: ConnectionBacklog,
@@ -185,6 +191,7 @@ impl LinkFaultTable {
         if faults == LinkFaults::default() {
             state.lost = 0;
         }
+        state.blocks_heartbeats &= faults.is_cut;
         if (before.bytes_per_s, before.loss_per_million)
             != (faults.bytes_per_s, faults.loss_per_million)
         {
@@ -194,26 +201,47 @@ impl LinkFaultTable {
         }
 
         let released = if faults.is_held { Vec::new() } else { state.held.drain(..).collect() };
-        if faults.is_cut { Vec::new() } else { released }
+        if faults.is_cut {
+            return Vec::new();
+        }
+
+        // A host heals the two directions one after the other, and the heartbeat that this one has
+        // lost keeps its place among the retransmissions.
+        if before.is_cut
+            && let Some(opposite) = self.states.get_mut(&(link.1, link.0))
+        {
+            opposite.blocks_heartbeats = false;
+        }
+        released
     }
 
-    /// The messages that a link has lost during a cut that has ended, in order. The host sends them
+    /// The messages that have waited for the end of a link's cut, in order and each with its link:
+    /// those that the link has lost, and heartbeats in the opposite direction. The host sends them
     /// again.
-    pub fn take_retransmissions(&mut self, link: Link, now: Instant) -> Vec<PeerMessage> {
-        let Some(state) = self.states.get_mut(&link).filter(|state| !state.faults.is_cut) else {
-            return Vec::new();
-        };
+    pub fn take_retransmissions(
+        &mut self,
+        (from, to): Link,
+        now: Instant,
+    ) -> Vec<(Link, PeerMessage)> {
+        let mut messages = Vec::new();
+        if self.faults((from, to)).is_cut {
+            return messages;
+        }
 
-        let awaited = state
-            .unacknowledged
-            .drain(..)
-            .filter(|(sent_at, message)| is_awaited(message, *sent_at, now));
-        let restamped = awaited.map(|(sent_at, mut message)| {
-            // The receiver must not take the duration of the cut for a delay of the link.
-            message.stamp.sent_at_ms += now.as_millis().saturating_sub(sent_at.as_millis());
-            message
-        });
-        restamped.collect()
+        for link in [(from, to), (to, from)] {
+            let Some(state) = self.states.get_mut(&link).filter(|state| !state.faults.is_cut)
+            else {
+                continue;
+            };
+            for (sent_at, mut message) in state.unacknowledged.drain(..) {
+                if is_awaited(&message, sent_at, now) {
+                    // The receiver must not take the duration of the cut for a delay of the link.
+                    message.stamp.sent_at_ms += now.as_millis().saturating_sub(sent_at.as_millis());
+                    messages.push((link, message));
+                }
+            }
+        }
+        messages
     }
 
     /// Later messages on a link arrive after this moment: behind a message that the host delayed.
@@ -231,6 +259,7 @@ impl LinkFaultTable {
                 *state = NetworkLinkQueue {
                     faults: state.faults,
                     lost: state.lost,
+                    blocks_heartbeats: state.faults.is_cut,
                     ..NetworkLinkQueue::default()
                 };
             }
@@ -245,17 +274,23 @@ impl LinkFaultTable {
         now: Instant,
         rng: &mut Prng,
     ) -> LinkDeliveryDecision {
+        let (from, to) = link;
+        let lacks_connection = is_heartbeat_request(&message)
+            && self.states.get(&(to, from)).is_some_and(|opposite| opposite.blocks_heartbeats);
+        if lacks_connection && !self.faults(link).is_cut {
+            self.states.entry(link).or_default().keep_for_retransmission(now, message);
+            return LinkDeliveryDecision::Lost;
+        }
+
         let Some(state) = self.states.get_mut(&link) else {
             return LinkDeliveryDecision::Now(message);
         };
         let faults = state.faults;
 
-        // The newest messages are kept, to be sent again when the cut ends.
         if faults.is_cut {
-            if state.unacknowledged.len() == HELD_MAX {
-                state.unacknowledged.pop_front();
-            }
-            state.unacknowledged.push_back((now, message));
+            // A broker has one heartbeat in flight, so its next one follows a timeout.
+            state.blocks_heartbeats |= is_heartbeat_response(&message);
+            state.keep_for_retransmission(now, message);
             state.lost += 1;
             return LinkDeliveryDecision::Lost;
         }
@@ -298,6 +333,14 @@ impl NetworkLinkQueue {
             PeerConnection::Replication => &mut self.replication,
             PeerConnection::Control => &mut self.control,
         }
+    }
+
+    /// Keeps a message, to be sent again when a cut ends. Only the newest ones are kept.
+    fn keep_for_retransmission(&mut self, now: Instant, message: PeerMessage) {
+        if self.unacknowledged.len() == HELD_MAX {
+            self.unacknowledged.pop_front();
+        }
+        self.unacknowledged.push_back((now, message));
     }
 
     /// Decides when a message between brokers arrives on a link that is neither cut nor held.
@@ -365,6 +408,24 @@ impl NetworkLinkQueue {
     }
 }
 
+/// Whether a message is a broker's heartbeat, or its registration, which uses the same connection.
+fn is_heartbeat_request(message: &PeerMessage) -> bool {
+    matches!(
+        message.body,
+        PeerMessageBody::Request(PeerRequest::BrokerHeartbeat(_) | PeerRequest::RegisterBroker(_))
+    )
+}
+
+/// Whether a message is the response to one of those.
+fn is_heartbeat_response(message: &PeerMessage) -> bool {
+    matches!(
+        message.body,
+        PeerMessageBody::Response(
+            PeerResponse::BrokerHeartbeat(_) | PeerResponse::RegisterBroker(_)
+        )
+    )
+}
+
 /// How much later a packet arrives that was lost so many times.
 fn retransmission_delay(losses: u32) -> Duration {
     RETRANSMIT_TIMEOUT * ((1 << losses) - 1)
@@ -401,7 +462,10 @@ pub fn estimated_size(message: &PeerMessage) -> u64 {
 mod tests {
     use super::*;
     use crate::CLIENTS;
-    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest, ReplicaFetchResponse};
+    use kafkarium_protocol::peer::{
+        BeginQuorumEpochRequest, BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerRequest,
+        ReplicaFetchResponse,
+    };
 
     const LINK: Link = (BrokerId(1), BrokerId(2));
 
@@ -497,9 +561,52 @@ mod tests {
 
         let resent = links.take_retransmissions(LINK, at(2_000));
         let resent =
-            resent.iter().map(|message| (message.correlation_id, message.stamp.sent_at_ms));
+            resent.iter().map(|(_, message)| (message.correlation_id, message.stamp.sent_at_ms));
         assert_eq!(Vec::from_iter(resent), [(1, 2_000), (3, 2_000)]);
         assert_eq!(links.take_retransmissions(LINK, at(2_000)), []);
+    }
+
+    #[test]
+    fn a_heartbeat_after_a_lost_response_waits_until_both_directions_work() {
+        let opposite = (LINK.1, LINK.0);
+        let request = PeerRequest::BrokerHeartbeat(BrokerHeartbeatRequest {
+            broker: LINK.1,
+            broker_epoch: 1,
+            current_metadata_offset: 1,
+            want_fence: false,
+            want_shut_down: false,
+            damaged: BTreeMap::new(),
+        });
+        let heartbeat = PeerMessage::new(1, PeerMessageBody::Request(request));
+        let response = PeerResponse::BrokerHeartbeat(BrokerHeartbeatResponse {
+            error: kafkarium_protocol::error::ErrorCode::None,
+            is_caught_up: true,
+            is_fenced: false,
+            should_shut_down: false,
+        });
+        let response = PeerMessage::new(1, PeerMessageBody::Response(response));
+        let arrives = |links: &mut LinkFaultTable, link, message: &PeerMessage| {
+            let decision = links.decide_delivery(link, message.clone(), at(0), &mut Prng::new(1));
+            decision != LinkDeliveryDecision::Lost
+        };
+
+        let mut links = LinkFaultTable::default();
+        links.set_faults(LINK, LinkFaults { is_cut: true, ..LinkFaults::default() });
+        assert!(arrives(&mut links, opposite, &heartbeat), "its connection is still open");
+        assert!(!arrives(&mut links, LINK, &response));
+        assert!(!arrives(&mut links, opposite, &heartbeat));
+        assert!(arrives(&mut links, opposite, &message(2)), "other requests pass");
+
+        let mut after_a_restart = links.clone();
+        after_a_restart.reset_broker_connections(LINK.1);
+        assert!(!arrives(&mut after_a_restart, opposite, &heartbeat));
+
+        links.set_faults(LINK, LinkFaults::default());
+        assert_eq!(
+            links.take_retransmissions(LINK, at(0)),
+            [(LINK, response), (opposite, heartbeat.clone())]
+        );
+        assert!(arrives(&mut links, opposite, &heartbeat));
     }
 
     #[test]

@@ -368,7 +368,8 @@ impl LiveHostState {
         if let Some(mailbox) = self.mailbox(to) {
             if faults.is_cut {
                 // Messages in flight do not arrive before the cut ends either.
-                to_resend = mailbox.take_delayed_from(from);
+                let in_flight = mailbox.take_delayed_from(from);
+                to_resend.extend(in_flight.into_iter().map(|message| (link, message)));
             }
             for message in released {
                 mailbox.push_peer_message(from, message, &self.clock);
@@ -376,7 +377,7 @@ impl LiveHostState {
         }
         drop(guard);
 
-        for message in to_resend {
+        for ((from, to), message) in to_resend {
             self.send_to_peer(from, to, message);
         }
     }

@@ -226,6 +226,18 @@ impl BrokerIoAnomalyDetector {
                 now_ms,
             );
 
+            // While the opposite direction is down, heartbeats lack a connection. Their absence is
+            // no fault of this direction, as long as other messages arrive.
+            let opposite = self.anomalies.get(&MonitoredDiskOrLink::Link(id, *from));
+            if let (Some(opposite), Some(received)) = (opposite, metrics.received.get(from))
+                && opposite.kind == DiskOrNetworkAnomalyKind::Silent
+                && received.newest.sent_at_ms >= opposite.since_ms + SILENT_MS
+                && now_ms < received.arrived_at_ms + CURRENT_MS
+            {
+                progress.missing = None;
+                anomaly.take_if(|found| !matches!(found.kind, DiskOrNetworkAnomalyKind::Slow(_)));
+            }
+
             // Brokers count whole messages, so they cannot tell a link that is down from one that
             // still passes the bytes of a large message.
             if let Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms }) =

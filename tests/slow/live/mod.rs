@@ -68,6 +68,25 @@ fn nothing_acknowledged_is_lost_when_brokers_die_and_come_back() {
 }
 
 #[test]
+fn a_leader_that_gets_nothing_from_the_controller_is_replaced() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let options = ClusterOptions { dedicated_controllers: Some(1), ..ClusterOptions::default() };
+    let cluster = start_live_cluster(folder.path(), options);
+
+    for line in [
+        "topic create orders --assignment 1:2:3",
+        "produce orders --value before",
+        "link cut 101 to 1",
+        "wait isr orders-0 = 2,3 --within 60s",
+        "produce orders --value after --within 60s",
+        "heal",
+        "wait isr orders-0 = 1,2,3 --within 60s",
+    ] {
+        execute_ok(&cluster, line);
+    }
+}
+
+#[test]
 fn nothing_acknowledged_is_lost_in_memory_and_with_every_write_synced() {
     run_faults_under_load(
         Durability::Memory,

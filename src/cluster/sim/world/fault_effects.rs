@@ -26,7 +26,7 @@ impl World {
                     self.schedule_delivery(from, to, self.now, message);
                 }
 
-                for message in self.links.take_retransmissions(link, self.now) {
+                for ((from, to), message) in self.links.take_retransmissions(link, self.now) {
                     self.send_peer_message(from, to, message);
                 }
                 self.send_stalled_messages(link);

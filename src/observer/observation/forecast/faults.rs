@@ -437,11 +437,10 @@ impl Forecaster<'_> {
             return has_successor.then_some(PredictedOutcome::ControllerMoves(controller));
         }
 
-        // A broker stays unfenced as long as its heartbeats arrive.
+        // Heartbeats need both directions, because each one after a timeout opens a connection.
         let brokers =
             self.brokers.iter().filter(|node| !node.is_controller_only && self.is_up(node.id));
-        let silent =
-            brokers.map(|node| node.id).filter(|id| change.cut.contains(&(*id, controller)));
+        let silent = brokers.map(|node| node.id).filter(|id| change.separates(*id, controller));
         outcome_for(silent.collect(), PredictedOutcome::Fenced)
     }
 
