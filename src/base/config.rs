@@ -377,6 +377,8 @@ pub struct ClusterConfig {
     pub default_replication_factor: i16,
     pub min_insync_replicas: i32,
     pub producer_id_expiration_ms: u64,
+    /// How often expired producers are looked for. Only the simulator changes it.
+    pub producer_id_expiration_check_interval_ms: u64,
     /// `group.consumer.assignors`, the first being the default.
     pub group_consumer_assignors: Vec<ServerSideAssignor>,
     pub group_consumer_heartbeat_interval_ms: u64,
@@ -480,6 +482,7 @@ impl ClusterConfig {
             default_replication_factor: i16::try_from(brokers.min(3)).expect("at most three"),
             min_insync_replicas: if brokers >= 3 { 2 } else { 1 },
             producer_id_expiration_ms: 86_400_000,
+            producer_id_expiration_check_interval_ms: 600_000,
 
             group_consumer_assignors: vec![ServerSideAssignor::Uniform, ServerSideAssignor::Range],
             group_consumer_heartbeat_interval_ms: timing.pick(500, 5_000),

@@ -83,6 +83,13 @@ pub enum Mutant {
     ShareLocksIgnored,
     MovedTooEarly,
     StoppedBrokerNotCounted,
+    PastLagDeadlineIgnored,
+    JoinWithoutFetch,
+    ThrottlePauseKept,
+    RepairedLogNotCompacted,
+    NoRollWithoutTimestamps,
+    RecoveredSegmentHasNoAge,
+    ExpiredProducersRecovered,
 }
 
 /// The description of a mutant.
@@ -115,6 +122,20 @@ impl Mutant {
     pub fn name(self) -> &'static str {
         self.info().name
     }
+
+    /// Whether it shows only on an idle cluster, so that only idle seeds find it.
+    pub fn needs_idle_cluster(self) -> bool {
+        matches!(
+            self,
+            Mutant::PastLagDeadlineIgnored
+                | Mutant::JoinWithoutFetch
+                | Mutant::ThrottlePauseKept
+                | Mutant::RepairedLogNotCompacted
+                | Mutant::NoRollWithoutTimestamps
+                | Mutant::RecoveredSegmentHasNoAge
+                | Mutant::ExpiredProducersRecovered
+        )
+    }
 }
 
 const fn define_mutant(
@@ -128,7 +149,7 @@ const fn define_mutant(
 }
 
 /// The descriptions of all mutants: replication, ISR, acknowledgement and reading, producers,
-/// quorum and controller, storage, groups, transactions, share groups.
+/// quorum and controller, storage, groups, transactions, share groups, idle clusters.
 pub const MUTANTS: &[MutantInfo] = &[
     define_mutant(
         Mutant::TruncateToHighWatermark,
@@ -644,6 +665,57 @@ pub const MUTANTS: &[MutantInfo] = &[
          brokers cannot be created",
         "`BrokerHeartbeatManager.touch`",
         &["UserActionsSucceed"],
+    ),
+    define_mutant(
+        Mutant::PastLagDeadlineIgnored,
+        "past-lag-deadline-ignored",
+        "a follower whose lag time has run out while the partition was idle stays in the ISR after \
+         the next write",
+        "`ReplicaManager.maybeShrinkIsr`",
+        &["NothingOverdue", "ClusterSettles"],
+    ),
+    define_mutant(
+        Mutant::JoinWithoutFetch,
+        "join-without-fetch",
+        "a follower that is unfenced joins the ISR with its old position, although it cannot reach \
+         its leader",
+        "`Partition.maybeExpandIsr`",
+        &["ClusterSettles"],
+    ),
+    define_mutant(
+        Mutant::ThrottlePauseKept,
+        "throttle-pause-kept",
+        "the pause of a replication throttle continues after the throttle is raised or removed",
+        "KIP-73 (ReplicationQuotaManager.updateQuota)",
+        &["NothingOverdue"],
+    ),
+    define_mutant(
+        Mutant::RepairedLogNotCompacted,
+        "repaired-log-not-compacted",
+        "a log that the cleaner could not read is not compacted after its repair",
+        "KIP-346 (uncleanable partitions)",
+        &["NothingOverdue"],
+    ),
+    define_mutant(
+        Mutant::NoRollWithoutTimestamps,
+        "no-roll-without-timestamps",
+        "a segment whose first record has no timestamp is not closed after `segment.ms`",
+        "`LogSegment.timeWaitedForRoll`",
+        &["NothingOverdue"],
+    ),
+    define_mutant(
+        Mutant::RecoveredSegmentHasNoAge,
+        "recovered-segment-has-no-age",
+        "after a crash, retention never deletes a segment whose records have no timestamps",
+        "`LogSegment.largestTimestamp`",
+        &["NothingOverdue"],
+    ),
+    define_mutant(
+        Mutant::ExpiredProducersRecovered,
+        "expired-producers-recovered",
+        "the recovery of a log brings back producers that have expired",
+        "`ProducerStateManager.loadFromSnapshot`",
+        &["ReplayEqualsLive"],
     ),
 ];
 

@@ -123,7 +123,7 @@ impl Broker {
             quorum,
             controller: None,
             lifecycle: BrokerLifecycle::recover(&mut cx, config.is_dedicated_controller, &losses),
-            replicas: ReplicaManager::recover(&mut cx, losses)?,
+            replicas: ReplicaManager::recover(&mut cx, &config.cluster, losses)?,
             producer_ids: ProducerIdManager::default(),
             groups: GroupCoordinators::default(),
             txns: TransactionCoordinators::default(),

@@ -20,6 +20,7 @@ pub mod controller;
 mod controller_routing;
 mod coordinator;
 pub mod data_loss;
+pub mod due_work;
 pub mod group;
 pub mod injection;
 pub mod io;

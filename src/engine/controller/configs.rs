@@ -523,6 +523,18 @@ fn resolve_topic_config(
     }
 }
 
+/// A broker's `leader.replication.throttled.rate`, in bytes per second; `None` for no limit.
+pub(crate) fn leader_throttle_rate(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: BrokerId,
+) -> Option<u64> {
+    let rate = broker_config_value(image, cluster, broker, "leader.replication.throttled.rate")?;
+    let rate: u64 = rate.trim().parse().ok()?;
+    let is_unlimited = rate >= i64::MAX.unsigned_abs();
+    (!is_unlimited).then_some(rate)
+}
+
 /// The throttle for a leader on this broker, from a list of throttled replicas (`0:1,3:2`, `*`).
 fn leader_throttle(
     image: &MetadataImage,
@@ -535,17 +547,7 @@ fn leader_throttle(
         return None;
     }
 
-    let rate = effective_broker_config_value(
-        image,
-        cluster,
-        Some(broker),
-        "leader.replication.throttled.rate",
-    )?;
-    let rate: u64 = rate.trim().parse().ok()?;
-    let is_unlimited = rate >= i64::MAX.unsigned_abs();
-    if is_unlimited {
-        return None;
-    }
+    let rate = leader_throttle_rate(image, cluster, broker)?;
     if replicas == "*" {
         return Some(LeaderThrottle { partitions: None, rate });
     }

@@ -37,8 +37,9 @@ use crate::share::settings::share_group_config;
 use crate::share::state_client::{ShareStateOperationPurpose, ShareStateRequestBatch};
 use crate::txn::markers::TxnMarkerId;
 use crate::txn::metadata::NO_PRODUCER;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::mutant::Mutant;
-use kafkarium_base::time::Instant;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
@@ -649,8 +650,21 @@ impl GroupShard {
 
     /// Writes the tombstones for what has expired after `offsets.retention.minutes`.
     fn expire_offsets(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
-        let minutes =
-            i64::try_from(context.env.config.offsets_retention_minutes).unwrap_or(i64::MAX);
+        let records = self.expired_tombstones(cx.wall, context.env.config);
+        self.apply_operation_result(
+            cx,
+            context,
+            GroupOperationResult { records, ..GroupOperationResult::default() },
+        );
+    }
+
+    /// The tombstones for the offsets and groups that have expired by now.
+    pub(crate) fn expired_tombstones(
+        &self,
+        wall: WallTime,
+        config: &ClusterConfig,
+    ) -> Vec<GroupRecord> {
+        let minutes = i64::try_from(config.offsets_retention_minutes).unwrap_or(i64::MAX);
         let retention_ms = minutes.saturating_mul(60_000);
 
         // The offsets of a group with open transactions are not known yet.
@@ -661,7 +675,7 @@ impl GroupShard {
                 records.extend(offsets::expired_classic_tombstones(
                     group,
                     image,
-                    cx.wall.0,
+                    wall.0,
                     retention_ms,
                 ));
             }
@@ -671,15 +685,10 @@ impl GroupShard {
         for id in modern.filter(|id| !self.appended.has_txn_offsets(id)) {
             let image = self.appended.group(id);
             records.extend(image.into_iter().flat_map(|image| {
-                offsets::expired_consumer_tombstones(id, image, cx.wall.0, retention_ms)
+                offsets::expired_consumer_tombstones(id, image, wall.0, retention_ms)
             }));
         }
-
-        self.apply_operation_result(
-            cx,
-            context,
-            GroupOperationResult { records, ..GroupOperationResult::default() },
-        );
+        records
     }
 }
 

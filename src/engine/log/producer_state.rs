@@ -12,6 +12,7 @@
 use crate::log::transactions::{AbortedTransaction, TransactionIndex, put_count, read_count};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafkarium_base::log_summary::{DescribedProducerState, ProducerStateDetail};
+use kafkarium_base::time::WallTime;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records;
@@ -79,6 +80,12 @@ impl ProducerStateEntry {
             self.epoch = epoch;
             self.batches.clear();
         }
+    }
+
+    /// Whether it has been idle for `producer.id.expiration.ms`, and has no open transaction.
+    fn is_expired(&self, wall: WallTime, expiration_ms: u64) -> bool {
+        let idle_since_ms = wall.0.saturating_sub_unsigned(expiration_ms);
+        self.transaction_first_offset.is_none() && self.last_timestamp <= idle_since_ms
     }
 
     /// The sequence number of its last record; −1 if it has none in this epoch.
@@ -394,12 +401,21 @@ impl ProducerStateManager {
         })
     }
 
-    /// Removes producers that have been idle since a time, in milliseconds
-    /// (`producer.id.expiration.ms`).
-    pub(super) fn expire(&mut self, idle_since_ms: i64) {
+    /// Removes the producers that have expired, unless they have a record at `kept_from` or later.
+    /// Returns whether it has removed one.
+    pub(super) fn expire(&mut self, wall: WallTime, expiration_ms: u64, kept_from: i64) -> bool {
+        let count_before = self.producers.len();
         self.producers.retain(|_, producer| {
-            producer.transaction_first_offset.is_some() || producer.last_timestamp > idle_since_ms
+            !producer.is_expired(wall, expiration_ms)
+                || producer.batches.last().is_some_and(|batch| batch.last_offset >= kept_from)
         });
+        self.producers.len() < count_before
+    }
+
+    /// The id of the first producer that has expired.
+    pub(super) fn first_expired(&self, wall: WallTime, expiration_ms: u64) -> Option<i64> {
+        let mut producers = self.producers.iter();
+        producers.find(|(_, producer)| producer.is_expired(wall, expiration_ms)).map(|(id, _)| *id)
     }
 
     /// Appends the stored form, for a checkpoint.

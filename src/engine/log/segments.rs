@@ -24,6 +24,9 @@ pub(super) struct LogSegment {
     /// The wall time of its last append by this broker, in milliseconds; 0 if unknown. Kafka uses
     /// the modification time of the file.
     written_ms: i64,
+    /// The wall time of its first append, in milliseconds; 0 if unknown. It is not stored, so after
+    /// a restart the last append takes its place. Kafka uses the time of the restart.
+    first_written_ms: i64,
 }
 
 impl LogSegment {
@@ -34,6 +37,7 @@ impl LogSegment {
             max_timestamp: -1,
             first_timestamp: -1,
             written_ms: 0,
+            first_written_ms: 0,
         }
     }
 
@@ -143,8 +147,10 @@ impl LogSegments {
     }
 
     /// Whether a batch needs a new segment (`LogSegment.shouldRoll`): because of its size, of the
-    /// time that its timestamps span, or because relative offsets in a segment have 32 bits.
-    pub(super) fn needs_roll(&self, header: &BatchHeader) -> bool {
+    /// time that its timestamps span, or because relative offsets in a segment have 32 bits. If the
+    /// first batch has no timestamp, the wall time since its append counts. `wall_ms` is 0 for a
+    /// recovered batch.
+    pub(super) fn needs_roll(&self, header: &BatchHeader, wall_ms: i64) -> bool {
         let active = self.list.last().expect("a log has a segment");
         if active.size_bytes == 0 {
             return false;
@@ -153,12 +159,22 @@ impl LogSegments {
         let is_full = active.size_bytes + batch_size(header) > self.segment_bytes;
         let span_ms = match active.first_timestamp {
             first if first >= 0 => header.max_timestamp.saturating_sub(first),
+            _ if active.first_written_ms > 0 => wall_ms.saturating_sub(active.first_written_ms),
             _ => 0,
         };
         let is_old = u64::try_from(span_ms).is_ok_and(|span_ms| span_ms > self.segment_ms);
         let exceeds_relative_offsets =
             header.last_offset() - active.base_offset > i64::from(i32::MAX);
         is_full || is_old || exceeds_relative_offsets
+    }
+
+    /// Whether every next batch needs a new segment, whatever its size and timestamp.
+    pub(super) fn is_roll_due(&self, wall_ms: i64) -> bool {
+        let active = self.list.last().expect("a log has a segment");
+        let age_ms = u64::try_from(wall_ms.saturating_sub(active.first_written_ms)).unwrap_or(0);
+        let is_old =
+            active.first_timestamp < 0 && active.first_written_ms > 0 && age_ms > self.segment_ms;
+        active.size_bytes > 0 && (active.size_bytes >= self.segment_bytes || is_old)
     }
 
     /// Starts a new segment, unless the active one already starts at this offset or later.
@@ -169,7 +185,8 @@ impl LogSegments {
         }
     }
 
-    /// Adds a batch to the active segment. `wall_ms` is 0 for a recovered batch.
+    /// Adds a batch to the active segment. `wall_ms` is 0 for a recovered batch, which may be much
+    /// younger than the segment's last known append.
     pub(super) fn append(&mut self, header: &BatchHeader, wall_ms: i64) {
         let size = batch_size(header);
         self.size_bytes += size;
@@ -179,7 +196,27 @@ impl LogSegments {
         }
         active.size_bytes += size;
         active.max_timestamp = active.max_timestamp.max(header.max_timestamp);
-        active.written_ms = active.written_ms.max(wall_ms);
+
+        active.written_ms = if wall_ms == 0 { 0 } else { active.written_ms.max(wall_ms) };
+        if active.first_written_ms == 0 {
+            active.first_written_ms = wall_ms;
+        }
+    }
+
+    /// Takes `wall_ms` as the last append of each segment whose age is known neither from its
+    /// records nor from a checkpoint. Returns whether there was one.
+    pub(super) fn date_recovered(&mut self, wall_ms: i64) -> bool {
+        let mut is_changed = false;
+        for segment in &mut self.list {
+            if segment.size_bytes > 0 && segment.first_timestamp < 0 && segment.written_ms == 0 {
+                segment.written_ms = wall_ms;
+                if segment.first_written_ms == 0 {
+                    segment.first_written_ms = wall_ms;
+                }
+                is_changed = true;
+            }
+        }
+        is_changed
     }
 
     /// Truncates the segments to an end offset, with the number of removed bytes. The largest
@@ -230,13 +267,13 @@ impl LogSegments {
         let count = read_count(from, ENCODED_SEGMENT_BYTES)?;
         let mut list: Vec<LogSegment> = Vec::with_capacity(count);
         for _ in 0..count {
-            list.push(LogSegment {
-                base_offset: from.get_i64(),
-                size_bytes: from.get_u64(),
-                max_timestamp: from.get_i64(),
-                first_timestamp: from.get_i64(),
-                written_ms: from.get_i64(),
-            });
+            let mut segment = LogSegment::new(from.get_i64());
+            segment.size_bytes = from.get_u64();
+            segment.max_timestamp = from.get_i64();
+            segment.first_timestamp = from.get_i64();
+            segment.written_ms = from.get_i64();
+            segment.first_written_ms = segment.written_ms;
+            list.push(segment);
         }
 
         let rises = list.is_sorted_by(|a, b| a.base_offset < b.base_offset);
@@ -276,7 +313,7 @@ mod tests {
         segments.configure(config);
         for (offset, &timestamp) in (0..).zip(timestamps) {
             let header = header(offset, timestamp);
-            if segments.needs_roll(&header) {
+            if segments.needs_roll(&header, 50) {
                 segments.roll(offset);
             }
             segments.append(&header, 50);
@@ -296,9 +333,29 @@ mod tests {
         let by_time = TopicConfig { segment_ms: 10, ..TopicConfig::default() };
         assert_eq!(base_offsets(&segments_with(&by_time, &[100, 110, 111, 90, 122])), [0, 2, 4]);
         let mut segments = segments_with(&TopicConfig::default(), &[1]);
-        assert!(segments.needs_roll(&header(i64::from(i32::MAX) + 1, 1)));
+        assert!(segments.needs_roll(&header(i64::from(i32::MAX) + 1, 1), 50));
         segments.reset(9);
-        assert!(!segments.needs_roll(&header(9, 1)), "an empty segment never rolls");
+        assert!(!segments.needs_roll(&header(9, 1), 50), "an empty segment never rolls");
+    }
+
+    #[test]
+    fn a_segment_without_timestamps_rolls_by_the_time_since_its_first_append() {
+        let config = TopicConfig { segment_ms: 10, ..TopicConfig::default() };
+        let mut segments = segments_with(&config, &[-1]);
+        segments.append(&header(1, -1), 59);
+
+        let rolls = |wall_ms| segments.needs_roll(&header(2, -1), wall_ms);
+        assert_eq!([rolls(60), rolls(61), rolls(0)], [false, true, false]);
+    }
+
+    #[test]
+    fn recovered_records_without_timestamps_age_from_the_recovery() {
+        let mut segments = segments_with(&TopicConfig::default(), &[-1]);
+        assert!(!segments.date_recovered(900), "a checkpoint has the time of the last append");
+
+        segments.append(&header(1, -1), 0);
+        assert!(segments.date_recovered(900));
+        assert_eq!(segments.as_slice()[0].retention_timestamp(), Some(900));
     }
 
     #[test]

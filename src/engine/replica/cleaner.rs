@@ -4,12 +4,13 @@
 //! Invariants: one log at a time, a small part in each step, with a pause after it, so that
 //! requests of clients do not wait. Leaders and followers compact their own logs, so two replicas
 //! can differ in the removed records, but not in those that both have. A log that cannot be read is
-//! skipped until the next start, as in Kafka.
+//! skipped until its replica is repaired.
 
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::log::{CleaningPass, CleaningStepResult};
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 
@@ -24,7 +25,7 @@ const STORE_FULL_PAUSE_MS: u64 = 100;
 pub(super) struct LogCleaner {
     in_progress: Option<(PartitionId, CleaningPass)>,
     /// Logs that could not be read.
-    pub(super) unreadable: BTreeSet<PartitionId>,
+    unreadable: BTreeSet<PartitionId>,
 }
 
 impl ReplicaManager {
@@ -81,6 +82,13 @@ impl ReplicaManager {
             }
         }
         true
+    }
+
+    /// The damaged part of a log is gone, so it can be compacted again.
+    pub(super) fn resume_cleaning(&mut self, cx: &Ctx, id: PartitionId) {
+        if !cx.has_mutant(Mutant::RepairedLogNotCompacted) && self.cleaner.unreadable.remove(&id) {
+            self.mark_for_maintenance(id);
+        }
     }
 
     /// Starts with the log that needs it most. Returns false if none does.

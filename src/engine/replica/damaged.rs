@@ -306,6 +306,7 @@ impl ReplicaManager {
         if self.damages.replicas.remove(&id).is_some() {
             cx.write(data_loss::clear_partition_loss_op(id));
         }
+        self.resume_cleaning(cx, id);
     }
 }
 

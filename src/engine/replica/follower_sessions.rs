@@ -59,6 +59,8 @@ pub(crate) struct FollowerFetchSession {
     throttled: BTreeSet<PartitionId>,
     /// Partitions whose high watermark or log start may have changed.
     changed: BTreeSet<PartitionId>,
+    /// Partitions whose ISR the follower may join with its next fetch, which repeats no position.
+    isr_checks: BTreeSet<PartitionId>,
     /// Positions in a leader epoch that this broker does not know yet: used when it does.
     early_positions: BTreeMap<PartitionId, ReplicaFetchPartition>,
     /// Answers that are ready to be sent.
@@ -83,6 +85,7 @@ impl FollowerFetchSession {
             ready: BTreeSet::new(),
             throttled: BTreeSet::new(),
             changed: BTreeSet::new(),
+            isr_checks: BTreeSet::new(),
             early_positions: BTreeMap::new(),
             responses: Vec::new(),
             // The first response of a session is sent at once: the follower needs the session's id.
@@ -120,12 +123,30 @@ impl FollowerFetchSession {
         self.is_urgent
     }
 
+    /// The follower may join a partition's ISR as soon as it fetches again.
+    pub(super) fn check_isr_at_next_fetch(&mut self, id: PartitionId) {
+        if self.active.contains_key(&id) {
+            self.isr_checks.insert(id);
+        }
+    }
+
+    /// The partitions whose records the throttle holds back.
+    pub(super) fn throttled_partitions(&self) -> impl Iterator<Item = PartitionId> {
+        self.throttled.iter().copied()
+    }
+
+    /// The throttle no longer holds back a partition's records. Returns whether it did.
+    pub(super) fn release_throttled(&mut self, id: PartitionId) -> bool {
+        self.throttled.remove(&id) && self.ready.insert(id)
+    }
+
     /// The follower gets nothing more of a partition until it sends its position again.
     fn deactivate_partition(&mut self, id: PartitionId) {
         self.active.remove(&id);
         self.ready.remove(&id);
         self.throttled.remove(&id);
         self.changed.remove(&id);
+        self.isr_checks.remove(&id);
     }
 
     /// Whether there is news that completes a waiting request. A changed high watermark alone waits
@@ -238,6 +259,11 @@ impl ReplicaManager {
         }
         for partition in request.partitions {
             self.handle_fetch_position(cx, env, from, request.broker_epoch, partition);
+        }
+
+        let session = self.follower_sessions.get_mut(&from).expect("the follower has a session");
+        for id in std::mem::take(&mut session.isr_checks) {
+            self.maybe_expand_isr(cx, env, id);
         }
 
         // The end of this step answers it if there is news already.
@@ -497,6 +523,13 @@ impl ReplicaManager {
     fn close_follower_session(&mut self, follower: BrokerId) {
         let Some(session) = self.follower_sessions.remove(&follower) else { return };
         for id in session.active.into_keys() {
+            // On an idle partition, only the session knows that the follower was caught up. A write
+            // may come before the next session has its position.
+            if let Some(end) = self.partitions.get(&id).map(|replica| replica.log.end_offset())
+                && let Some(progress) = self.follower_progress_mut(id, follower)
+            {
+                progress.update_caught_up_time(end, Some(session.last_fetch_at));
+            }
             self.deactivate_for_follower(id, follower);
         }
         if let Some(parked) = session.parked {

@@ -193,8 +193,7 @@ impl ReplicaManager {
         assert!(partition_epoch >= replica.partition_epoch, "partition epochs do not go backwards");
 
         replica.partition_epoch = partition_epoch;
-        leader.isr = isr.to_vec();
-        leader.pending_isr = None;
+        leader.set_isr(isr, cx.now);
         if cx.has_mutant(Mutant::ProgressWiped) {
             let replicas: Vec<BrokerId> =
                 std::mem::take(&mut leader.followers).into_keys().collect();
@@ -204,6 +203,7 @@ impl ReplicaManager {
         leader.reported_under_min_isr &= leader.is_under_min_isr(&replica.config);
         self.isr_changes.queue.remove(&id);
 
+        self.release_unthrottled_followers(id);
         self.raise_high_watermark(cx, env, id);
         self.complete_deletion_waits(cx, env, id);
         self.maybe_change_isr(cx, env, id);
@@ -221,9 +221,9 @@ impl ReplicaManager {
         self.schedule_lag_check(cx, env, id);
     }
 
-    /// Proposes replicas that have caught up (`Partition.maybeExpandIsr`). While the proposal waits
-    /// to be sent, others that catch up join it: brokers that start together cost one change per
-    /// partition.
+    /// Proposes replicas that have caught up and still fetch (`Partition.maybeExpandIsr`). While the
+    /// proposal waits to be sent, others that catch up join it: brokers that start together cost
+    /// one change per partition.
     pub(super) fn maybe_expand_isr(
         &mut self,
         cx: &Ctx,
@@ -244,7 +244,27 @@ impl ReplicaManager {
         }
 
         let context = Self::isr_context(env, &replica.config, cx.now);
-        let joining = leader.replicas_to_add(replica.high_watermark, end, &context);
+        let mut joining = leader.replicas_to_add(replica.high_watermark, end, &context);
+        let trusts_old_positions = matches!(
+            cx.mutant,
+            Some(
+                Mutant::JoinWithoutFetch
+                    | Mutant::FencedReplicaJoinsIsr
+                    | Mutant::JoinBelowEpochStart
+                    | Mutant::StaleBrokerEpochJoinsIsr
+            )
+        );
+        if !trusts_old_positions {
+            joining.retain(|follower| {
+                let Some(session) = self.follower_sessions.get_mut(follower) else { return false };
+                let has_fetched =
+                    leader.followers[follower].has_fetched_lately(session.last_fetch_at, &context);
+                if !has_fetched {
+                    session.check_isr_at_next_fetch(id);
+                }
+                has_fetched
+            });
+        }
         if joining.is_empty() {
             return;
         }

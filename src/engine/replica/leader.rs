@@ -13,6 +13,10 @@ use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A lag time that has run out before a write is checked this part of it after the write. That is
+/// the mean wait for Kafka's periodic check, and lets a follower that has just reconnected fetch.
+const OVERDUE_CHECK_DIVISOR: u64 = 4;
+
 /// A follower's progress, from its fetches in this leader epoch.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FollowerProgress {
@@ -30,6 +34,8 @@ pub(crate) struct FollowerProgress {
     /// It receives new records without sending its position again: the time of its session's last
     /// fetch counts as its own.
     pub is_active_in_session: bool,
+    /// When the controller last removed it from the ISR. Earlier fetches do not let it join again.
+    pub left_isr_at: Option<Instant>,
     /// Until when consumers that were sent there may read from it (KIP-392).
     pub has_readers_until: Option<Instant>,
     /// The last high watermark that it received.
@@ -74,6 +80,25 @@ impl FollowerProgress {
         if self.is_active_in_session && self.offset == Some(end) {
             self.caught_up_at = self.caught_up_at.max(last_fetch_at);
         }
+    }
+
+    /// Whether it has fetched this partition since it left the ISR, and within the lag time. Kafka
+    /// expands an ISR only during a fetch, so an old position proves nothing.
+    pub(crate) fn has_fetched_lately(
+        &self,
+        session_fetch_at: Instant,
+        context: &IsrCheckContext,
+    ) -> bool {
+        let Some(position_sent_at) = self.position_sent_at else { return false };
+        let fetched_at = if self.is_active_in_session {
+            session_fetch_at
+        } else {
+            // A position may have waited here for its leader epoch.
+            position_sent_at.min(session_fetch_at)
+        };
+
+        self.left_isr_at.is_none_or(|left_at| fetched_at >= left_at)
+            && fetched_at.plus_millis(context.lag_time_max_ms) >= context.now
     }
 
     /// Whether it has all records, or had them recently (`Replica.isCaughtUp`).
@@ -187,6 +212,23 @@ impl PartitionLeaderState {
         self.isr.contains(&broker) || self.pending_isr.as_ref().is_some_and(joins)
     }
 
+    /// Adopts the ISR that the controller has decided, which ends the pending change.
+    pub(crate) fn set_isr(&mut self, isr: &[BrokerId], now: Instant) {
+        let pending = self.pending_isr.take();
+        let is_proposed_member = |broker: BrokerId| {
+            let Some(pending) = &pending else { return true };
+            pending.isr.iter().any(|member| member.broker == broker)
+        };
+
+        // A follower that this leader has removed for its lag needs a new position anyway.
+        for (broker, progress) in &mut self.followers {
+            if self.isr.contains(broker) && !isr.contains(broker) && is_proposed_member(*broker) {
+                progress.left_isr_at = Some(now);
+            }
+        }
+        self.isr = isr.to_vec();
+    }
+
     /// Records the ISR to request from the controller.
     pub(crate) fn propose_isr(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
         let epoch_of =
@@ -297,21 +339,34 @@ impl PartitionLeaderState {
             .collect()
     }
 
-    /// When the next follower's lag time runs out; `None` while every follower has all records or
-    /// has lagged for longer already.
+    /// When the lag of the followers has to be checked next; `None` while every follower has all
+    /// records, or has left the ISR for its lag, or is about to.
     pub(crate) fn next_lag_check(
         &self,
         log_end: i64,
         context: &IsrCheckContext,
     ) -> Option<Instant> {
-        self.followers
-            .values()
-            .filter(|progress| progress.offset.is_none_or(|offset| offset < log_end))
-            .filter_map(|progress| progress.caught_up_at)
+        let check_at = |(broker, progress): (&BrokerId, &FollowerProgress)| {
+            if progress.offset.is_some_and(|offset| offset >= log_end) {
+                return None;
+            }
+
             // At the last millisecond of the lag time, a follower still counts as caught up.
-            .map(|caught_up_at| caught_up_at.plus_millis(context.lag_time_max_ms + 1))
-            .filter(|expires_at| *expires_at > context.now)
-            .min()
+            let expires_at =
+                progress.caught_up_at?.plus_millis(context.lag_time_max_ms.saturating_add(1));
+            if expires_at > context.now {
+                return Some(expires_at);
+            }
+
+            // Its lag time has run out while it had all records. The end of a pending change is
+            // followed by a check of its own.
+            let is_overdue = self.isr.contains(broker)
+                && self.pending_isr.is_none()
+                && context.mutant != Some(Mutant::PastLagDeadlineIgnored);
+            let delay_ms = (context.lag_time_max_ms / OVERDUE_CHECK_DIVISOR).max(1);
+            is_overdue.then(|| context.now.plus_millis(delay_ms))
+        };
+        self.followers.iter().filter_map(check_at).min()
     }
 
     /// The smallest log start among the in-sync replicas, this one included

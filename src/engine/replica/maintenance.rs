@@ -7,7 +7,7 @@
 
 use super::partition::{LogCleanupDeadlines, Replica, RetentionDeadline};
 use super::timers::ReplicaManagerTimer;
-use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaManager, ReplicaManagerContext};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::{Ctx, LogReadError};
 use crate::log::CleaningPriority;
 use kafkarium_base::time::{Instant, WallTime};
@@ -250,13 +250,13 @@ impl ReplicaManager {
 
     /// Removes producers that were inactive for `producer.id.expiration.ms`.
     pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
-        self.timers
-            .set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
+        let interval_ms = env.config.producer_id_expiration_check_interval_ms;
+        self.timers.set(cx.now.plus_millis(interval_ms), ReplicaManagerTimer::Producers);
         self.reschedule_log_maintenance(cx);
 
         for id in self.maintenance.with_producers.clone() {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
-            replica.log.expire_producers(cx.wall, env.config.producer_id_expiration_ms);
+            replica.log.expire_producers(cx, env.config.producer_id_expiration_ms);
             replica.guards.remove_idle();
             self.mark_for_maintenance(id);
         }

@@ -8,6 +8,7 @@
 
 use super::leader::PartitionLeaderState;
 use super::partition::{Replica, ReplicaRoleState};
+use super::throttle::partition_throttle_rate;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::controller::configs::topic_config_for_broker;
@@ -103,7 +104,6 @@ impl ReplicaManager {
         delta: &MetadataDelta,
     ) {
         if !delta.removed_topics.is_empty() {
-            self.cleaner.unreadable.retain(|id| !delta.removed_topics.contains_key(&id.topic));
             self.moves.preferred.retain(|id, _| !delta.removed_topics.contains_key(&id.topic));
         }
 
@@ -116,6 +116,9 @@ impl ReplicaManager {
             } else {
                 self.apply_delta(cx, env, delta);
             }
+        }
+        if delta.is_snapshot || !delta.configs.is_empty() {
+            self.apply_broker_throttle(cx, env);
         }
 
         self.finish_step(cx, rpc, env);
@@ -249,7 +252,7 @@ impl ReplicaManager {
         if !self.partitions.contains_key(&id) {
             self.create_replica(cx, env, id, configs);
         } else if with_settings {
-            self.configure_replica(env, id, configs);
+            self.configure_replica(cx, env, id, configs);
         }
         self.apply_partition_state(cx, env, id, state);
 
@@ -314,18 +317,27 @@ impl ReplicaManager {
     /// Applies the current settings of its topic to a replica.
     fn configure_replica(
         &mut self,
+        cx: &Ctx,
         env: &ReplicaManagerContext,
         id: PartitionId,
         configs: &mut TopicConfigCache,
     ) {
         let ResolvedTopic { name, config } = resolve_topic_config(env, id.topic, configs);
-        if let Some(replica) = self.partitions.get_mut(&id) {
-            replica.log.configure_segments(&config);
-            // Shared with the topic's other partitions.
-            replica.topic = name;
-            replica.config = config;
-        }
+        let Some(replica) = self.partitions.get_mut(&id) else { return };
+        let is_throttle_relaxed =
+            partition_throttle_rate(&replica.config, id).is_some_and(|old_rate| {
+                partition_throttle_rate(&config, id).is_none_or(|rate| rate > old_rate)
+            });
+
+        replica.log.configure_segments(&config);
+        // Shared with the topic's other partitions.
+        replica.topic = name;
+        replica.config = config;
+
         self.mark_for_maintenance(id);
+        if is_throttle_relaxed {
+            self.end_throttle_pause(cx);
+        }
     }
 
     /// This broker leads a partition in a new epoch. If it led before, waiting requests continue to

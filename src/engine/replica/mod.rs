@@ -18,6 +18,7 @@ mod change_notifications;
 pub(crate) mod checkpoint;
 mod cleaner;
 pub(crate) mod damaged;
+mod due_work;
 pub(crate) mod follower;
 pub(crate) mod follower_sessions;
 pub(crate) mod isr;
@@ -64,9 +65,6 @@ use timers::{ReplicaManagerTimer, ReplicaTimerQueue};
 
 /// An unknown leader epoch. A request with it is not fenced (KIP-320).
 const NO_LEADER_EPOCH: i32 = -1;
-
-/// How often expired producers are looked for (`producer.id.expiration.check.interval.ms`).
-const PRODUCER_CHECK_INTERVAL_MS: u64 = 600_000;
 
 /// The longest time until old records are first looked for (`log.initial.task.delay.ms`).
 const FIRST_RETENTION_CHECK_MS: u64 = 30_000;
@@ -153,7 +151,11 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// If the store cannot be read. A damaged log is no error.
-    pub fn recover(cx: &mut Ctx, losses: StoreDataLoss) -> Result<ReplicaManager, LogReadError> {
+    pub fn recover(
+        cx: &mut Ctx,
+        cluster: &ClusterConfig,
+        losses: StoreDataLoss,
+    ) -> Result<ReplicaManager, LogReadError> {
         let dirs = log_dirs::LogDirAllocator::recover(cx.log_reader());
         let damages = damaged::DamagedReplicaTracker::from_losses(cx, losses);
         let checkpoint = checkpoint::HighWatermarkCheckpoint::recover(cx.log_reader());
@@ -175,7 +177,8 @@ impl ReplicaManager {
             let high_watermark = replicas.checkpoint.get(info.log).unwrap_or(info.start_offset);
             let id = info.partition;
             let topic = Arc::from(info.topic.as_str());
-            let log = replicas.damages.recover_log(cx, &info, &config)?;
+            let mut log = replicas.damages.recover_log(cx, &info, &config)?;
+            log.complete_recovery(cx, cluster.producer_id_expiration_ms);
             replicas
                 .partitions
                 .insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));
@@ -374,7 +377,7 @@ impl ReplicaManager {
             (first_retention_ms, ReplicaManagerTimer::Retention),
             (config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
             (config.cleaner_backoff_ms, ReplicaManagerTimer::Cleaner),
-            (PRODUCER_CHECK_INTERVAL_MS, ReplicaManagerTimer::Producers),
+            (config.producer_id_expiration_check_interval_ms, ReplicaManagerTimer::Producers),
             (maintenance::LOG_CHECKPOINT_INTERVAL_MS, ReplicaManagerTimer::LogCheckpoints),
         ] {
             self.timers.set(now.plus_millis(delay_ms), timer);

@@ -3,14 +3,17 @@
 //!
 //! Invariants: in-sync replicas are never throttled, so no write waits for a move. A batch is never
 //! split, and a longer pause follows if it exceeds the limit. The rate applies to all partitions of
-//! the broker together.
+//! the broker together. Raising or removing a throttle ends the pause.
 //!
 //! Not here: the followers' throttle, `follower.replication.throttled.rate`, which would have no
 //! further effect.
 
-use super::ReplicaManager;
 use super::timers::ReplicaManagerTimer;
+use super::{ReplicaManager, ReplicaManagerContext};
+use crate::controller::configs::leader_throttle_rate;
 use crate::io::Ctx;
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
@@ -18,6 +21,8 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 #[derive(Debug, Clone, Default)]
 pub(super) struct ReplicationThrottle {
     throttled_until: Instant,
+    /// The rate from which the pause was computed, in bytes per second.
+    rate: u64,
 }
 
 impl ReplicationThrottle {
@@ -25,18 +30,31 @@ impl ReplicationThrottle {
     fn charge(&mut self, now: Instant, bytes: usize, rate: u64) {
         let duration_ms = (bytes as u64).saturating_mul(1_000) / rate.max(1);
         self.throttled_until = self.throttled_until.max(now).plus_millis(duration_ms);
+        self.rate = rate;
     }
+
+    /// Whether the pause lasts, and applies at this rate. `None` means no limit.
+    pub(super) fn is_paused(&self, now: Instant, rate: Option<u64>) -> bool {
+        self.throttled_until > now && rate.is_some_and(|rate| rate <= self.rate)
+    }
+}
+
+/// The limit for a partition's replicas that are not in sync, in bytes per second; `None` for no
+/// limit.
+pub(super) fn partition_throttle_rate(config: &TopicConfig, id: PartitionId) -> Option<u64> {
+    let throttle = config.leader_throttle.as_ref()?;
+    let is_throttled =
+        throttle.partitions.as_ref().is_none_or(|throttled| throttled.contains(&id.partition));
+    is_throttled.then_some(throttle.rate)
 }
 
 impl ReplicaManager {
     /// The limit for a partition's records to a follower, in bytes per second; `None` for no limit.
     pub(super) fn throttle_rate_limit(&self, id: PartitionId, follower: BrokerId) -> Option<u64> {
         let replica = self.partitions.get(&id)?;
-        let throttle = replica.config.leader_throttle.as_ref()?;
-        let is_throttled =
-            throttle.partitions.as_ref().is_none_or(|throttled| throttled.contains(&id.partition));
+        let rate = partition_throttle_rate(&replica.config, id)?;
         let is_in_sync = replica.as_leader()?.isr.contains(&follower);
-        (is_throttled && !is_in_sync).then_some(throttle.rate)
+        (!is_in_sync).then_some(rate)
     }
 
     /// Whether nothing may be sent to throttled replicas now. If so, the follower is checked again
@@ -52,6 +70,43 @@ impl ReplicaManager {
     /// Counts bytes sent to a throttled replica.
     pub(super) fn charge_throttle(&mut self, cx: &Ctx, bytes: usize, rate: u64) {
         self.throttle.charge(cx.now, bytes, rate);
+    }
+
+    /// The settings of this broker may have changed: ends the pause if its rate is higher or gone.
+    /// No replica notices that after the throttled partitions have moved away.
+    pub(super) fn apply_broker_throttle(&mut self, cx: &Ctx, env: &ReplicaManagerContext) {
+        let rate = leader_throttle_rate(env.image, env.config, env.broker);
+        if !self.throttle.is_paused(cx.now, rate) {
+            self.end_throttle_pause(cx);
+        }
+    }
+
+    /// Ends the pause, and lets all followers continue.
+    pub(super) fn end_throttle_pause(&mut self, cx: &Ctx) {
+        if self.throttle.throttled_until <= cx.now || cx.has_mutant(Mutant::ThrottlePauseKept) {
+            return;
+        }
+
+        let until = std::mem::replace(&mut self.throttle.throttled_until, cx.now);
+        for follower in Vec::from_iter(self.follower_sessions.keys().copied()) {
+            self.timers.cancel(until, ReplicaManagerTimer::Throttle(follower));
+            self.unthrottle_follower(follower);
+        }
+    }
+
+    /// A partition's ISR has changed: followers that have joined it do not wait for the pause.
+    pub(super) fn release_unthrottled_followers(&mut self, id: PartitionId) {
+        let Some(leader) = self.partitions.get(&id).and_then(|replica| replica.as_leader()) else {
+            return;
+        };
+
+        for follower in &leader.isr {
+            if let Some(session) = self.follower_sessions.get_mut(follower)
+                && session.release_throttled(id)
+            {
+                self.touched_followers.insert(*follower);
+            }
+        }
     }
 }
 

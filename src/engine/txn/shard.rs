@@ -16,8 +16,9 @@ use crate::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatu
 use crate::txn::record::TransactionLogRecord;
 use crate::txn::requests::{CompletedAddPartitions, CrossShardTxnState};
 use crate::txn::{TRANSACTIONS_TOPIC, TxnWriteFollowUp};
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::mutant::Mutant;
-use kafkarium_base::time::Instant;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -321,6 +322,21 @@ impl TxnCoordinatorShard {
         } else if markers.in_flight.is_empty() {
             self.to_send.insert(Arc::clone(id));
         }
+    }
+
+    /// The producers whose transaction has timed out or whose transactional id has expired, unless
+    /// a write for them is pending.
+    pub(crate) fn overdue_producer_ids(&self, wall: WallTime, config: &ClusterConfig) -> Vec<i64> {
+        let expiration_ms =
+            i64::try_from(config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
+        let is_overdue = |state: &&TransactionMetadata| {
+            state.is_timed_out(wall.0.saturating_sub(state.started_at_ms))
+                || state.is_expired(wall.0, expiration_ms)
+        };
+
+        let settled = self.entries.values().filter(|entry| entry.pending.is_none());
+        let states = settled.filter_map(|entry| entry.state.as_ref());
+        states.filter(is_overdue).map(|state| state.producer_id).collect()
     }
 
     /// Aborts transactions after their timeout, and removes expired transactional ids.

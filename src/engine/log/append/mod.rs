@@ -295,8 +295,12 @@ impl PartitionLog {
     /// Writes a batch at the end of the log.
     fn write_batch(&mut self, cx: &mut Ctx<'_>, batch: Batch) {
         let header = batch.header;
-        if self.segments.needs_roll(&header) {
+        let wall_ms = if cx.has_mutant(Mutant::NoRollWithoutTimestamps) { 0 } else { cx.wall.0 };
+        if self.segments.needs_roll(&header, wall_ms) {
             self.segments.roll(self.end_offset);
+            // If all records of the closed segment are deleted, it must not decide when retention
+            // is due for the new one.
+            self.segments.truncate_from_start(self.start_offset);
             self.write_checkpoint(cx);
         }
 

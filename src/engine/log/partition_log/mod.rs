@@ -63,6 +63,8 @@ pub struct PartitionLog {
     pub(super) persisted_end: i64,
     /// The end offset when the log was read from the disk; 0 for a new log.
     pub(super) recovered_end: i64,
+    /// The offset from which on that recovery read the batches, because no checkpoint had them.
+    pub(super) replayed_from: i64,
     /// No batch from this offset on belongs to a transaction.
     pub(super) transactional_end: i64,
     /// Writes that are not persisted yet, oldest first.
@@ -98,6 +100,7 @@ impl PartitionLog {
             end_offset: offset,
             persisted_end: offset,
             recovered_end: 0,
+            replayed_from: 0,
             transactional_end: 0,
             pending_writes: VecDeque::new(),
             syncs_writes: id == LogId::METADATA,
@@ -242,6 +245,8 @@ impl PartitionLog {
 
         // The checkpoints go first, so that a crash leaves none that describes removed records.
         let retained = self.checkpoints.partition_point(|&offset| offset <= end_offset);
+        // An older checkpoint may have producers that have expired since.
+        let changes_producers = plan.had_producers || retained < self.checkpoints.len();
         for offset in self.checkpoints.split_off(retained) {
             self.delete_checkpoint(cx, offset);
         }
@@ -261,7 +266,7 @@ impl PartitionLog {
         self.segments.truncate(end_offset, plan.bytes);
         self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_sub(plan.bytes);
         self.rebuild_time_index(cx)?;
-        if plan.had_producers && !cx.has_mutant(Mutant::ProducersNotRebuilt) {
+        if changes_producers && !cx.has_mutant(Mutant::ProducersNotRebuilt) {
             self.rebuild_producers(cx.log_reader())?;
         }
 
@@ -481,10 +486,23 @@ impl PartitionLog {
     }
 
     /// Removes producers that have been idle for this long (`producer.id.expiration.ms`) and have
-    /// no open transaction.
-    pub(crate) fn expire_producers(&mut self, wall: WallTime, expiration_ms: u64) {
-        let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
-        self.producers.expire(wall.0.saturating_sub(expiration_ms));
+    /// no open transaction. A checkpoint keeps them from returning with the next recovery.
+    pub(crate) fn expire_producers(&mut self, cx: &mut Ctx<'_>, expiration_ms: u64) {
+        let has_expired = self.producers.expire(cx.wall, expiration_ms, self.end_offset);
+        if has_expired && !cx.has_mutant(Mutant::ExpiredProducersRecovered) {
+            self.write_checkpoint(cx);
+        }
+    }
+
+    /// The id of the first producer that [`PartitionLog::expire_producers`] would remove.
+    pub(crate) fn first_expired_producer(&self, wall: WallTime, expiration_ms: u64) -> Option<i64> {
+        self.producers.first_expired(wall, expiration_ms)
+    }
+
+    /// The base offset of the active segment, if the next append has to close that segment.
+    pub(crate) fn segment_due_to_roll(&self, wall: WallTime) -> Option<i64> {
+        let base_offset = self.segments.base_offset_containing(self.end_offset);
+        self.segments.is_roll_due(wall.0).then_some(base_offset)
     }
 
     /// Writes to the store, and syncs the write if this log needs that.

@@ -187,14 +187,28 @@ fn idle_producers_expire() {
     let mut fixture = TestLog::new();
     fixture.append(1, idempotent_batch(4, 0, 0, 1)).expect("appended");
     fixture.append(1, transactional_batch(5, 0, 0, 1)).expect("appended");
-    fixture.log.expire_producers(fixture.harness.wall, 1);
+    fixture.harness.step(|cx| fixture.log.expire_producers(cx, 1));
     assert_eq!(fixture.log.producers().count(), 2);
     fixture.harness.advance(1_000);
-    fixture.log.expire_producers(fixture.harness.wall, 1_000);
-    assert_eq!(
-        fixture.log.producers().map(|producer| producer.producer_id).collect::<Vec<_>>(),
-        [5]
-    );
+    fixture.harness.step(|cx| fixture.log.expire_producers(cx, 1_000));
+    for log in [&fixture.log, &fixture.recovered()] {
+        assert_eq!(log.producers().map(|producer| producer.producer_id).collect::<Vec<_>>(), [5]);
+    }
+}
+
+#[test]
+fn a_recovery_expires_the_producers_of_its_checkpoint_and_keeps_those_that_wrote_later() {
+    let mut fixture = TestLog::new();
+    fixture.append(1, idempotent_batch(4, 0, 0, 1)).expect("appended");
+    fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
+    fixture.append(1, idempotent_batch(5, 0, 0, 1)).expect("appended");
+    fixture.harness.advance(1_000);
+
+    let mut log = fixture.recovered();
+    fixture.harness.step(|cx| log.complete_recovery(cx, 1_000));
+    for log in [&log, &fixture.recovered()] {
+        assert_eq!(log.producers().map(|producer| producer.producer_id).collect::<Vec<_>>(), [5]);
+    }
 }
 
 #[test]

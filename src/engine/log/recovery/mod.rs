@@ -15,6 +15,7 @@ use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafkarium_base::config::TopicConfig;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::batch::BatchHeader;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -105,6 +106,7 @@ impl PartitionLog {
         log.end_offset = info.end_offset;
         log.persisted_end = info.end_offset;
         log.recovered_end = info.end_offset;
+        log.replayed_from = from;
         log.recover_cleaner_checkpoint(read.meta_value(&log.cleaner_checkpoint_key()));
         log.has_dirty_epochs = stored_epochs.unwrap_or_default() != log.epochs;
 
@@ -114,6 +116,22 @@ impl PartitionLog {
         log.time_index.truncate_from_start(info.start_offset);
         log.producers.transactions.truncate_from_start(info.start_offset);
         Ok(log)
+    }
+
+    /// Does what depends on the time after [`PartitionLog::recover`], and stores the result.
+    ///
+    /// Segments without timestamps get an age. Producers expire as in Kafka's
+    /// `ProducerStateManager.loadFromSnapshot`: not those that wrote after the checkpoint, which
+    /// may be about to repeat a batch with old timestamps.
+    pub(crate) fn complete_recovery(&mut self, cx: &mut Ctx<'_>, producer_expiration_ms: u64) {
+        let has_dated = !cx.has_mutant(Mutant::RecoveredSegmentHasNoAge)
+            && self.segments.date_recovered(cx.wall.0);
+        let has_expired = !cx.has_mutant(Mutant::ExpiredProducersRecovered)
+            && self.producers.expire(cx.wall, producer_expiration_ms, self.replayed_from);
+
+        if has_dated || has_expired {
+            self.write_checkpoint(cx);
+        }
     }
 
     /// Applies the headers of all batches from an offset on, as their appends did. Returns the
@@ -138,7 +156,7 @@ impl PartitionLog {
                 if self.epochs.epoch_at(at) != Some(header.leader_epoch) {
                     self.epochs.assign(header.leader_epoch, at);
                 }
-                if self.segments.needs_roll(header) {
+                if self.segments.needs_roll(header, 0) {
                     self.segments.roll(end);
                 }
                 unresolved.extend(self.apply_batch_header(header, 0));

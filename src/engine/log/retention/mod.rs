@@ -96,6 +96,24 @@ impl PartitionLog {
         Some(first.retention_timestamp()?.saturating_add(retention_ms).saturating_add(1))
     }
 
+    /// Whether Kafka's check would delete a segment now. It knows the age of every segment from its
+    /// file, so one without an age counts too.
+    pub(crate) fn has_deletable_segment(
+        &self,
+        wall_ms: i64,
+        high_watermark: i64,
+        config: &TopicConfig,
+    ) -> bool {
+        let first = self.segments.as_slice().first().expect("a log has a segment");
+        let lacks_age = config.retention_ms.is_some()
+            && first.size_bytes > 0
+            && first.retention_timestamp().is_none();
+
+        config.cleanup_delete
+            && self.start_offset < self.end_offset
+            && (lacks_age || self.deletable_segment_count(wall_ms, high_watermark, config) > 0)
+    }
+
     /// The number of segments to delete, from the first on.
     fn deletable_segment_count(
         &self,

@@ -47,6 +47,18 @@ fn old_segments_are_deleted_completely_and_only_below_the_high_watermark() {
 }
 
 #[test]
+fn a_segment_whose_records_are_all_deleted_does_not_decide_when_retention_is_due() {
+    let mut fixture = one_batch_per_segment(
+        TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() },
+        1,
+    );
+    fixture.harness.step(|cx| fixture.log.advance_start_offset(cx, 1));
+    fixture.append(1, batch_at_times(&[NOW_MS + 5_000])).expect("appended");
+
+    assert_eq!(fixture.log.retention_due_ms(&fixture.config), Some(NOW_MS + 15_001));
+}
+
+#[test]
 fn the_active_segment_is_deleted_only_if_due_and_a_new_one_rolls() {
     let mut fixture = one_batch_per_segment(
         TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() },

@@ -93,7 +93,7 @@ fn a_new_log_goes_to_the_directory_with_the_fewest() {
     let again = world.nodes[&BrokerId(1)]
         .harness
         .clone()
-        .step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
+        .step(|cx| ReplicaManager::recover(cx, &world.config, StoreDataLoss::default()));
     assert_eq!(
         again.expect("a readable store").dirs.dir_with_fewest_logs(3),
         LogDirNumber(2),

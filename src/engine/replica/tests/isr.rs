@@ -177,3 +177,67 @@ fn a_proposal_is_invalid_after_the_follower_has_restarted() {
     world.advance(2 * world.config.replica_lag_time_max_ms);
     assert_eq!((world.isr().len(), world.log(3)), (3, world.log(1)));
 }
+
+#[test]
+fn a_follower_that_was_cut_off_while_the_partition_was_idle_leaves_the_isr_after_the_next_write() {
+    let mut world = World::with_topic(3, &[1, 2, 3]);
+    world.produce(1, -1, &["a"]);
+    world.run_until_idle();
+    world.cut(1, 3);
+    world.advance(3 * world.config.replica_lag_time_max_ms);
+    assert_eq!(world.isr().len(), 3, "it has all records");
+
+    let token = world.produce(1, -1, &["b"]);
+    world.advance(world.config.replica_lag_time_max_ms / 2);
+    assert_eq!(world.isr(), [1, 2].into());
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
+}
+
+#[test]
+fn an_unfenced_follower_joins_the_isr_only_when_it_fetches() {
+    // It is cut off from its leader before it is fenced, or long before it is unfenced.
+    for is_cut_first in [true, false] {
+        let mut world = World::with_topic(3, &[1, 2, 3]);
+        let lag_time_ms = world.config.replica_lag_time_max_ms;
+        world.produce(1, -1, &["a"]);
+        world.run_until_idle();
+
+        if is_cut_first {
+            world.cut(1, 3);
+            world.advance(10);
+        }
+        world.set_fenced(3, true);
+        world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
+        if !is_cut_first {
+            world.advance(lag_time_ms);
+            world.cut(1, 3);
+            world.advance(2 * lag_time_ms);
+        }
+
+        world.set_fenced(3, false);
+        world.advance(2 * lag_time_ms);
+        assert_eq!(world.isr(), [1, 2].into(), "{is_cut_first}");
+
+        world.cut_links.clear();
+        world.advance(2 * lag_time_ms);
+        assert_eq!(world.isr(), [1, 2, 3].into(), "{is_cut_first}");
+    }
+}
+
+#[test]
+fn a_follower_that_keeps_fetching_joins_the_isr_as_soon_as_it_is_unfenced() {
+    // Without a pause, its next fetch has no position, because the partition is idle.
+    for fenced_ms in [0, 5_000] {
+        let mut world = World::with_topic(3, &[1, 2, 3]);
+        world.advance(10);
+        world.set_fenced(3, true);
+        world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
+        world.advance(fenced_ms);
+
+        world.set_fenced(3, false);
+        world.run_until_idle();
+        assert_eq!(world.isr().contains(&3), fenced_ms > 0);
+        world.advance(world.config.replica_fetch_wait_max_ms);
+        assert_eq!(world.isr(), [1, 2, 3].into());
+    }
+}

@@ -327,10 +327,10 @@ impl World {
 
     /// Creates a broker's process from its store, without a registration.
     fn recover(&mut self, id: BrokerId, broker_epoch: i64, image: Arc<MetadataImage>) {
-        self.with_node(id, |node, _, _| {
-            let replicas = node
-                .harness
-                .step(|cx| ReplicaManager::recover(cx, StoreDataLoss::read(cx.log_reader())));
+        self.with_node(id, |node, _, config| {
+            let replicas = node.harness.step(|cx| {
+                ReplicaManager::recover(cx, config, StoreDataLoss::read(cx.log_reader()))
+            });
             let replicas = replicas.expect("a readable store");
             node.process =
                 Some(QuorumProcess { replicas, rpc: RpcTracker::default(), image, broker_epoch });

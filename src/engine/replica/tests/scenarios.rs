@@ -443,7 +443,7 @@ fn the_id_of_a_deleted_log_is_not_reused() {
     let after = world.nodes[&BrokerId(1)]
         .harness
         .clone()
-        .step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
+        .step(|cx| ReplicaManager::recover(cx, &world.config, StoreDataLoss::default()));
     assert_eq!(
         (used_ids > 0, after.expect("a readable store").dirs.last_log_number()),
         (true, used_ids)

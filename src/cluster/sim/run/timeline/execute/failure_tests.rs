@@ -56,6 +56,54 @@ fn replication_resumes_at_once_after_a_short_and_after_a_long_cut() {
 }
 
 #[test]
+fn a_broker_that_gets_nothing_from_the_controller_is_fenced_and_only_that_link_is_named() {
+    let script = "topic create t --assignment 1:2:3
+        produce t --value one
+        link cut 101 to 1
+        wait leader t-0 = 2 --within 1s
+        produce t --value two --within 2s";
+    let mut timeline = run_script(DEDICATED, Timing::Lab, script);
+
+    for _ in 0..5 {
+        run_script_in(&mut timeline, "pass 730ms\nexpect isr t-0 = 2,3");
+        let report = timeline.execute(parse_line("status --why").expect("a command"));
+        let report = format!("{report:?}");
+        assert!(report.contains("101 → 1") && !report.contains("1 → 101"), "{report}");
+    }
+    run_script_in(&mut timeline, "heal\nwait isr t-0 = 1,2,3 --within 1s");
+}
+
+#[test]
+fn a_short_cut_from_the_controller_fences_no_broker() {
+    let script = "topic create t --assignment 1:2:3
+        link cut 101 to 1
+        pass 6s
+        heal
+        pass 10s
+        expect leader t-0 = 1";
+    run_script(DEDICATED, Timing::Kafka, script);
+}
+
+#[test]
+fn a_move_does_not_wait_for_the_pause_of_a_throttle_that_has_been_removed() {
+    // The first partition has left its broker when the throttle is removed.
+    let script = "topic create first --assignment 1
+        topic create later --assignment 1
+        produce first --count 1 --size 100KiB
+        produce later --count 1
+        config alter broker 1 --set leader.replication.throttled.rate=10
+        config alter topic first --set leader.replication.throttled.replicas=*
+        reassign start first-0 --to 2
+        wait leader first-0 = 2 --within 2s
+        config alter broker 1 --delete leader.replication.throttled.rate
+        config alter broker 1 --set leader.replication.throttled.rate=10
+        config alter topic later --set leader.replication.throttled.replicas=*
+        reassign start later-0 --to 2
+        wait leader later-0 = 2 --within 2s";
+    run_script(DEDICATED, Timing::Lab, script);
+}
+
+#[test]
 fn a_follower_fetches_again_after_a_lost_response() {
     let script = "topic create t --assignment 1:2:3
         produce t --value one
