@@ -70,6 +70,33 @@ fn a_plan_that_was_written_gives_the_run_of_its_seed() {
     }
 }
 
+#[test]
+fn the_plan_and_the_lesson_of_an_idle_seed_give_its_run() {
+    let options = SimOptions { is_idle: true, brokers: Some(1), ..options(5) };
+    let report = run_seed(options);
+    assert!(report.failure.is_none(), "{:?}", report.failure);
+    assert!(!report.plan.faults.is_empty() && report.counts["single records"] > 0);
+
+    let text = FaultPlanFile::from_seed(options).to_text();
+    let read = FaultPlanFile::parse(&text).expect("what was written can be read");
+    assert_eq!(read.to_run().run_and_report().hash, report.hash);
+    assert_eq!(play_emitted_lesson(options), None);
+}
+
+#[test]
+fn options_that_do_not_fit_the_family_of_seeds_are_refused() {
+    let home = tempfile::tempdir().expect("a folder");
+    for (args, reason) in [
+        (&["sim", "--idle", "--seconds", "5"][..], "an idle run has no load"),
+        (&["replay", "1", "--mutant", "join-without-fetch", "--shares"], "an idle run has no load"),
+        (&["sim", "--idle", "--assess"], "--assess needs seeds with a load"),
+        (&["sim", "--brokers", "2"], "3 to 9 brokers, or from 1 with --idle"),
+    ] {
+        let ended = cli::run(home.path(), args);
+        assert!(ended.code == Some(2) && ended.stderr.contains(reason), "{args:?}: {ended:?}");
+    }
+}
+
 /// The result of `play --check` for the lesson that `sim --emit-demo` writes.
 fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
     let file = FaultPlanFile::from_seed(options);
@@ -207,6 +234,7 @@ fn parse_seed_line(seed: &str) -> SimOptions {
             "--seconds" => options.seconds = Some(value().parse().expect("a number")),
             "--shares" => options.has_shares = true,
             "--jbod" => options.has_log_dirs = true,
+            "--idle" => options.is_idle = true,
             _ => panic!("{option} is not for seeds that are recorded"),
         }
     }

@@ -6,7 +6,7 @@
 //! Not here: the simulated cluster and its time (`kafkarium_sim`).
 
 use super::open_target::OpenTarget;
-use super::world::{SimWorldArgs, read_fault_plan};
+use super::world::{SimWorldArgs, check_family, read_fault_plan};
 use crate::cli::common::console::ConsoleArgs;
 use crate::cli::common::output;
 use crate::cli::common::signals::register_shutdown_flag;
@@ -96,10 +96,10 @@ impl SimReplayArgs {
             }
         };
 
-        let mut sim = InteractiveSim::new_paused(
-            SimRun::new(self.world.apply_to(options), plan),
-            options.seed,
-        );
+        let options = self.world.apply_to(options);
+        check_family(options)?;
+
+        let mut sim = InteractiveSim::new_paused(SimRun::new(options, plan), options.seed);
         if self.plan.is_none() && self.world.to_flags().is_empty() {
             sim = sim.with_origin(SimOrigin::RandomFaults { seed: options.seed });
         }

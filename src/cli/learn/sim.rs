@@ -2,7 +2,7 @@
 //! command that repeats it.
 
 use super::mutant_search;
-use super::world::{SimWorldArgs, read_fault_plan};
+use super::world::{SimWorldArgs, check_family, read_fault_plan};
 use crate::cli::common::output;
 use crate::cli::common::progress::CliProgressPrinter;
 use crate::cli::common::signals::InterruptNotice;
@@ -85,6 +85,12 @@ pub(crate) struct SimArgs {
 impl SimArgs {
     /// Runs the seeds; fails if a rule was broken.
     pub(crate) fn run(&self) -> CliResult {
+        let options = self.options_for_seed(0);
+        check_family(options)?;
+        if self.assess && options.runs_idle() {
+            return Err(CliError::usage("--assess needs seeds with a load, and not idle ones"));
+        }
+
         let seed_range = self.seed.unwrap_or(1)
             ..self.seed.unwrap_or(1).saturating_add(self.seeds.unwrap_or(SEEDS_MAX));
         match (&self.write, &self.plan, self.world.mutant) {
@@ -139,6 +145,7 @@ impl SimArgs {
     fn run_plan(&self, path: &Path) -> CliResult {
         let mut file = read_fault_plan(path)?;
         file.options = self.world.apply_to(SimOptions { prints_trace: self.log, ..file.options });
+        check_family(file.options)?;
         let report = file.to_run().run_and_report();
 
         let mut text = format!(

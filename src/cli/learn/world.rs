@@ -5,19 +5,19 @@
 
 use super::mutant_search;
 use crate::cli::common::input::read_text_file;
-use crate::cli::exit::{CliError, ExitStatus};
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use clap::Args;
 use kafkarium_base::config::DEDICATED_CONTROLLERS_MAX;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_sim::run::plan_file::FaultPlanFile;
-use kafkarium_sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions};
+use kafkarium_sim::run::{BROKER_COUNTS, FAULT_SECONDS, IDLE_BROKER_COUNTS, SimOptions};
 use kafkarium_text::FileSizeLimit;
 use std::path::Path;
 
 /// The options of a simulated cluster besides the seed.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct SimWorldArgs {
-    /// Number of brokers, 3 to 9 [default: chosen by the seed]
+    /// Number of brokers, 3 to 9, or from 1 with --idle [default: chosen by the seed]
     #[arg(long, value_name = "N", value_parser = parse_broker_count, help_heading = "Simulated cluster")]
     pub brokers: Option<i32>,
     /// Number of further nodes that are only controllers [default: chosen by the seed; 0 with
@@ -38,6 +38,9 @@ pub(crate) struct SimWorldArgs {
     /// move replicas between them
     #[arg(long, help_heading = "Simulated cluster")]
     pub jbod: bool,
+    /// Run an idle cluster instead: no steady load, a few faults that last, and long pauses
+    #[arg(long, help_heading = "Simulated cluster")]
+    pub idle: bool,
     /// Encode and decode every client message; the hashes stay the same
     #[arg(long, help_heading = "Simulated cluster")]
     pub codec: bool,
@@ -57,6 +60,7 @@ impl SimWorldArgs {
             has_transfers: self.transfers || options.has_transfers,
             has_shares: self.shares || options.has_shares,
             has_log_dirs: self.jbod || options.has_log_dirs,
+            is_idle: self.idle || options.is_idle,
             uses_codec: self.codec || options.uses_codec,
             mutant: self.mutant.or(options.mutant),
             ..options
@@ -72,6 +76,7 @@ impl SimWorldArgs {
             self.transfers.then(|| " --transfers".to_owned()),
             self.shares.then(|| " --shares".to_owned()),
             self.jbod.then(|| " --jbod".to_owned()),
+            self.idle.then(|| " --idle".to_owned()),
             self.codec.then(|| " --codec".to_owned()),
             self.mutant.map(|mutant| format!(" --mutant {}", mutant.name())),
         ];
@@ -89,14 +94,34 @@ pub(crate) fn read_fault_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
         .map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 
+/// Checks that the options of a run fit its family of seeds.
+///
+/// # Errors
+/// A usage error if they do not.
+pub(crate) fn check_family(options: SimOptions) -> CliResult {
+    if options.runs_idle() && options.has_load_options() {
+        return Err(CliError::usage(
+            "an idle run has no load: it takes no --seconds, --transfers, --shares or --jbod",
+        ));
+    }
+
+    let is_too_small = |count: i32| u64::from(count.unsigned_abs()) < *BROKER_COUNTS.start();
+    if !options.runs_idle() && options.brokers.is_some_and(is_too_small) {
+        return Err(CliError::usage(broker_counts_error()));
+    }
+    Ok(())
+}
+
 fn parse_broker_count(text: &str) -> Result<i32, String> {
-    let count = text.parse::<u64>().ok().filter(|count| BROKER_COUNTS.contains(count));
-    let count = count.and_then(|count| i32::try_from(count).ok());
-    count.ok_or_else(|| {
-        format!(
-            "a seed's topics have three replicas: it takes {} to {} brokers",
-            BROKER_COUNTS.start(),
-            BROKER_COUNTS.end()
-        )
-    })
+    let count = text.parse::<u64>().ok().filter(|count| IDLE_BROKER_COUNTS.contains(count));
+    count.and_then(|count| i32::try_from(count).ok()).ok_or_else(broker_counts_error)
+}
+
+fn broker_counts_error() -> String {
+    format!(
+        "a seed's topics have three replicas: it takes {} to {} brokers, or from {} with --idle",
+        BROKER_COUNTS.start(),
+        BROKER_COUNTS.end(),
+        IDLE_BROKER_COUNTS.start()
+    )
 }

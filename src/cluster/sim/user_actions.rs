@@ -24,6 +24,7 @@ use kafka_protocol::messages::{
     JoinGroupRequest, OffsetCommitRequest, ProduceRequest, SyncGroupRequest, TransactionalId,
 };
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
+use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -35,11 +36,15 @@ use std::fmt;
 pub const REPLICATION_FACTOR: i16 = 3;
 /// The timeout in requests, and of sessions and transactions, in milliseconds.
 const TIMEOUT_MS: i32 = 30_000;
-/// The resource type of a topic's settings.
-const TOPIC_RESOURCE: i8 = 2;
+/// The resource types of the settings of a topic, and of brokers.
+pub(crate) const TOPIC_RESOURCE: i8 = 2;
+pub(crate) const BROKER_RESOURCE: i8 = 4;
+/// The operations of IncrementalAlterConfigs.
+const SET_OPERATION: i8 = 0;
+const DELETE_OPERATION: i8 = 1;
 /// The key types of FindCoordinator.
-const GROUP_KEY: i8 = 0;
-const TRANSACTION_KEY: i8 = 1;
+pub(crate) const GROUP_KEY: i8 = 0;
+pub(crate) const TRANSACTION_KEY: i8 = 1;
 
 /// Something that a user does with a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantArray)]
@@ -150,6 +155,50 @@ fn check(code: i16) -> ActionResult {
     }
 }
 
+/// Writes a batch to the first partition of a topic, with `acks=all`.
+pub(crate) fn produce_request(topic: &str, batch: &Batch) -> ProduceRequest {
+    let partition = PartitionProduceData::default().with_records(Some(batch.to_bytes()));
+    let topic = TopicProduceData::default()
+        .with_name(to_topic_name(topic))
+        .with_partition_data(vec![partition]);
+    ProduceRequest::default().with_acks(-1).with_timeout_ms(TIMEOUT_MS).with_topic_data(vec![topic])
+}
+
+/// Sets one setting of a topic or of brokers, or deletes it if there is no value.
+pub(crate) fn alter_config_request(
+    resource_type: i8,
+    resource: &str,
+    name: &str,
+    value: Option<&str>,
+) -> IncrementalAlterConfigsRequest {
+    let setting = AlterableConfig::default()
+        .with_name(to_str_bytes(name))
+        .with_config_operation(if value.is_some() { SET_OPERATION } else { DELETE_OPERATION })
+        .with_value(value.map(to_str_bytes));
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(resource_type)
+        .with_resource_name(to_str_bytes(resource))
+        .with_configs(vec![setting]);
+    IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
+}
+
+/// Asks for the coordinator of a key, which also creates the coordinators' topic.
+pub(crate) fn find_coordinator_request(key_type: i8, key: &str) -> FindCoordinatorRequest {
+    FindCoordinatorRequest::default()
+        .with_key_type(key_type)
+        .with_coordinator_keys(vec![to_str_bytes(key)])
+}
+
+/// Commits offset 0 in the first partition of a topic, for a group without members.
+pub(crate) fn offset_commit_request(group: &str, topic: &str) -> OffsetCommitRequest {
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(to_topic_name(topic))
+        .with_partitions(vec![OffsetCommitRequestPartition::default()]);
+    OffsetCommitRequest::default()
+        .with_group_id(GroupId(to_str_bytes(group)))
+        .with_topics(vec![topic])
+}
+
 impl User<'_> {
     /// Runs an action to its end.
     ///
@@ -204,14 +253,8 @@ impl User<'_> {
     }
 
     fn change_setting(&mut self) -> ActionResult {
-        let setting = AlterableConfig::default()
-            .with_name("retention.ms".into())
-            .with_value(Some("3600000".into()));
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(TOPIC_RESOURCE)
-            .with_resource_name(to_str_bytes(&self.resources.topic))
-            .with_configs(vec![setting]);
-        let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+        let topic = &self.resources.topic;
+        let request = alter_config_request(TOPIC_RESOURCE, topic, "retention.ms", Some("3600000"));
         check(
             send!(self, self.bootstrap, IncrementalAlterConfigs, request)?.responses[0].error_code,
         )
@@ -235,15 +278,7 @@ impl User<'_> {
         let leader = self.find_leader(topic)?;
 
         let batch = batch.with_keyless_record(-1, b"record").build().expect("one small record");
-        let partition = PartitionProduceData::default().with_records(Some(batch.to_bytes()));
-        let topic = TopicProduceData::default()
-            .with_name(to_topic_name(topic))
-            .with_partition_data(vec![partition]);
-        let request = ProduceRequest::default()
-            .with_transactional_id(transaction.cloned())
-            .with_acks(-1)
-            .with_timeout_ms(TIMEOUT_MS)
-            .with_topic_data(vec![topic]);
+        let request = produce_request(topic, &batch).with_transactional_id(transaction.cloned());
         check(send!(self, leader, Produce, request)?.responses[0].partition_responses[0].error_code)
     }
 
@@ -264,9 +299,7 @@ impl User<'_> {
     }
 
     fn find_coordinator(&mut self, key_type: i8, key: &str) -> ActionResult<BrokerId> {
-        let request = FindCoordinatorRequest::default()
-            .with_key_type(key_type)
-            .with_coordinator_keys(vec![to_str_bytes(key)]);
+        let request = find_coordinator_request(key_type, key);
         let response = send!(self, self.bootstrap, FindCoordinator, request)?;
         check(response.coordinators[0].error_code)?;
         Ok(BrokerId(response.coordinators[0].node_id.0))
@@ -312,13 +345,7 @@ impl User<'_> {
     fn commit_offset(&mut self) -> ActionResult {
         let resources = self.resources;
         let coordinator = self.find_coordinator(GROUP_KEY, &resources.committing_group)?;
-
-        let topic = OffsetCommitRequestTopic::default()
-            .with_name(to_topic_name(&resources.topic))
-            .with_partitions(vec![OffsetCommitRequestPartition::default()]);
-        let request = OffsetCommitRequest::default()
-            .with_group_id(GroupId(to_str_bytes(&resources.committing_group)))
-            .with_topics(vec![topic]);
+        let request = offset_commit_request(&resources.committing_group, &resources.topic);
         check(send!(self, coordinator, OffsetCommit, request)?.topics[0].partitions[0].error_code)
     }
 

@@ -2,6 +2,7 @@
 //! that a rule works. Rules that need only what brokers report are in `observer/rules`, and also
 //! apply to live clusters.
 
+pub(crate) mod cluster_settles;
 mod commit_in_own_epoch;
 mod committed_metadata;
 mod committed_offset_never_regresses;
@@ -26,6 +27,7 @@ mod metadata_prefix;
 mod no_committed_record_lost;
 mod no_disruptive_candidate;
 pub(crate) mod no_hanging_transaction;
+pub(crate) mod nothing_overdue;
 mod nothing_without_acl;
 mod one_owner_per_partition;
 mod read_committed;
@@ -48,7 +50,7 @@ pub(crate) use kafkarium_observer::rules::InvariantViolation;
 /// All rules with their state.
 #[derive(Debug, Clone, Default)]
 pub struct SimInvariantCheckers {
-    /// A user gives commands, and may delete anything.
+    /// A user gives commands, or an idle seed does, and may delete anything.
     pub is_interactive: bool,
     history: CommittedBatchHistory,
     metadata: committed_metadata::NewestAppliedMetadata,

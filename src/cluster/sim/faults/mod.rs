@@ -9,6 +9,7 @@
 pub(crate) mod commands;
 pub(crate) mod corruption;
 pub(crate) mod disks;
+pub(crate) mod idle;
 mod injector;
 pub(crate) mod links;
 pub(crate) mod nemesis;
@@ -255,12 +256,21 @@ fn is_allowed(world: &mut World, fault: &SimFault) -> bool {
     }
 }
 
-/// Applies a fault, or refuses it if it could lose records and the plan does not permit that. Both
-/// results are traced and counted.
+/// Applies a fault, or refuses it if it could lose records and the plan does not permit that.
 fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
-    let is_allowed = is_allowed(world, fault);
+    let is_allowed = is_allowed(world, fault) || world.may_lose_records;
+    inject_or_refuse(world, fault, is_allowed, apply_fault)
+}
+
+/// Gives an allowed fault its effect with `apply`. Both results are traced and counted.
+fn inject_or_refuse(
+    world: &mut World,
+    fault: &SimFault,
+    is_allowed: bool,
+    apply: fn(&mut World, &SimFault) -> SimStepOutcome,
+) -> SimStepOutcome {
     let line = commands::format_fault(*fault, world.node_counts());
-    if !is_allowed && !world.may_lose_records {
+    if !is_allowed {
         world.trace.add_line(world.now, format_args!("refused {line}"));
         *world.counts.entry("faults refused").or_default() += 1;
         return SimStepOutcome::default();
@@ -268,7 +278,7 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
 
     world.trace.add_line(world.now, format_args!("fault {line}"));
     let before = SimFaultStateSnapshot::capture(world);
-    let outcome = apply_fault(world, fault);
+    let outcome = apply(world, fault);
 
     // Faults without an effect do not count; a dropped message takes effect only later.
     if matches!(fault, SimFault::DropNext { .. }) || before != SimFaultStateSnapshot::capture(world)
@@ -358,12 +368,7 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         SimFault::Disk(..)
         | SimFault::Link(..)
         | SimFault::DropNext { .. }
-        | SimFault::Skew(..) => {
-            let edits = fault_edits(&commands::to_command(*fault, world.node_counts()));
-            for edit in edits.into_iter().flatten() {
-                world.edit_faults(edit);
-            }
-        }
+        | SimFault::Skew(..) => apply_as_command(world, fault),
         SimFault::KillAll => {
             let has_all_voters = world.nodes.keys().all(|id| can_elect_without(world, *id));
             let died_healthy_at =
@@ -386,6 +391,14 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         *world.counts.entry(shape).or_default() += 1;
     }
     SimStepOutcome::default()
+}
+
+/// Gives a fault the effect of its command.
+fn apply_as_command(world: &mut World, fault: &SimFault) {
+    let edits = fault_edits(&commands::to_command(*fault, world.node_counts()));
+    for edit in edits.into_iter().flatten() {
+        world.edit_faults(edit);
+    }
 }
 
 /// Whether a replica with all records remains without a broker for a while, although others in the

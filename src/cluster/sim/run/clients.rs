@@ -484,7 +484,8 @@ fn new_topic(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
     NewTopic { name: name.to_owned(), partitions, replication_factor, configs: Vec::new() }
 }
 
-fn add_topic_creator(world: &mut World, topics: &[NewTopic]) {
+/// Adds a client that creates these topics.
+pub(super) fn add_topic_creator(world: &mut World, topics: &[NewTopic]) {
     add_client(world, SimClientRole::TopicCreator(Box::new(SimTopicCreator::new(topics))));
 }
 

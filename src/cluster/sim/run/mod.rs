@@ -1,8 +1,11 @@
 //! The run of a seed. The cluster forms, a load starts, and faults are injected (safety). Then
 //! every fault is removed, and the cluster has to recover within bounded virtual time (liveness). A
 //! run is a value: it can advance by one event, and be cloned at any time.
+//!
+//! `idle/` has the seeds without a load, whose faults last.
 
 pub(crate) mod clients;
+mod idle;
 mod log_dir_moves;
 pub mod mutants;
 pub(crate) mod observer_feed;
@@ -21,6 +24,7 @@ use crate::faults::links::EnabledLinkFaults;
 use crate::faults::nemesis::Nemesis;
 use crate::faults::repeated::{self, RepeatedFaults};
 use crate::faults::{FaultPlan, Swarm, corruption, disks, links, network_partitions};
+use crate::run::idle::{IdleProgress, IdleRun};
 use crate::run::log_dir_moves::LogDirMovePlanner;
 use crate::run::probe::ReadConsistencyProbe;
 use crate::world::{NodeCounts, SimStepOutcome, World};
@@ -36,6 +40,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+
+pub use idle::IDLE_BROKER_COUNTS;
 
 /// How long the faults last, in virtual milliseconds.
 const SAFETY_MS: u64 = 20_000;
@@ -97,6 +103,8 @@ pub struct SimOptions {
     /// Whether every planned fault is injected, also if it exceeds Kafka's contract: records can be
     /// lost then.
     pub may_lose_records: bool,
+    /// Whether the seed is of the family without a load, whose faults last.
+    pub is_idle: bool,
 }
 
 impl SimOptions {
@@ -105,16 +113,30 @@ impl SimOptions {
         SimOptions { seed, ..SimOptions::default() }
     }
 
+    /// Whether the run is an idle one: by request, or because only such a run shows its mutant.
+    pub fn runs_idle(&self) -> bool {
+        self.is_idle || self.mutant.is_some_and(Mutant::needs_idle_cluster)
+    }
+
+    /// Whether an option is set that only a run with a load has.
+    pub fn has_load_options(&self) -> bool {
+        self.seconds.is_some() || self.has_transfers || self.has_shares || self.has_log_dirs
+    }
+
     fn draw_node_counts(&self, choices: &mut Prng) -> NodeCounts {
         // Drawn even if it is given, so that the seed's other choices stay the same, and a written
         // plan repeats its seed's run.
         let brokers = *choices.choose(&[3, 3, 3, 4, 5]).expect("a choice");
         let controllers = Prng::new(self.seed).fork("roles").choose(&[0, 0, 0, 0, 1, 3]).copied();
+        self.node_counts_or(brokers, controllers.unwrap_or(0))
+    }
 
+    /// The given numbers of nodes, or else those that the seed has drawn.
+    fn node_counts_or(&self, brokers: i32, controllers: u8) -> NodeCounts {
         let dedicated_controllers = match self.dedicated_controllers {
             Some(count) => count,
             None if self.brokers.is_some() => 0,
-            None => controllers.unwrap_or(0),
+            None => controllers,
         };
         NodeCounts { brokers: self.brokers.unwrap_or(brokers), dedicated_controllers }
     }
@@ -126,7 +148,9 @@ impl SimOptions {
 
     /// The longest virtual time that a run can take, in milliseconds.
     pub(crate) fn max_duration_ms(&self) -> u64 {
-        self.fault_phase_ms() + 2 * LIVENESS_MS + 2 * CHECK_INTERVAL_MS
+        let faults_ms =
+            if self.runs_idle() { idle::DURATION_MS_MAX } else { self.fault_phase_ms() };
+        faults_ms + 2 * LIVENESS_MS + 2 * CHECK_INTERVAL_MS
     }
 }
 
@@ -182,6 +206,8 @@ impl fmt::Display for SimFailure {
 pub enum SimPhase {
     /// Faults come and go.
     Safety,
+    /// An idle seed plays its story, or its cluster has to settle.
+    Idle { next_check: Instant },
     /// Everything is healed but one broker, which stays down: the others have to recover before the
     /// deadline.
     OneBrokerDown {
@@ -213,6 +239,8 @@ pub struct SimRun {
     nemesis: Option<Nemesis>,
     fetch_probe: Option<ReadConsistencyProbe>,
     user_actions: Option<UserActionChecker>,
+    /// The stages of an idle seed.
+    idle: Option<Box<IdleRun>>,
     phase: SimPhase,
     end_of_faults: Instant,
     /// A rule that was broken outside a step; the next step returns it.
@@ -276,6 +304,10 @@ impl SimRun {
     /// Each subject draws from a generator with its own name, so that a new one leaves the others
     /// unchanged. Those names, and the order of the steps here, determine the run of every seed.
     pub fn new(options: SimOptions, plan: Option<FaultPlan>) -> SimRun {
+        if options.runs_idle() {
+            return SimRun::new_idle(options, plan);
+        }
+
         let stream = |name| Prng::new(options.seed).fork(name);
         let mut choices = stream("choices");
 
@@ -362,6 +394,25 @@ impl SimRun {
         run
     }
 
+    /// The run of an idle seed at its beginning, with its seed's faults or with those of a plan.
+    fn new_idle(options: SimOptions, plan: Option<FaultPlan>) -> SimRun {
+        let mut world = new_world(options, idle::draw_node_counts(options), Timing::Lab);
+        randomize_size_limits(
+            &mut world,
+            &mut Prng::new(options.seed).fork("limits"),
+            options.seed,
+        );
+        idle::configure_cluster(&mut world);
+
+        let mut run = SimRun::start(world);
+        let (idle, plan) = IdleRun::schedule(&mut run.world, plan);
+        run.idle = Some(Box::new(idle));
+        run.plan = plan;
+        run.checkers.is_interactive = true;
+        run.phase = SimPhase::Idle { next_check: run.world.now };
+        run
+    }
+
     /// A cluster of so many brokers for commands, without load, faults or end.
     pub fn interactive(seed: u64, counts: impl Into<NodeCounts>) -> SimRun {
         SimRun::interactive_with_config(seed, counts, Timing::Lab, &Racks::default(), |_| ())
@@ -410,6 +461,7 @@ impl SimRun {
             nemesis: None,
             fetch_probe: None,
             user_actions: None,
+            idle: None,
             phase: SimPhase::Interactive,
             end_of_faults: Instant::ZERO,
             pending_violation: None,
@@ -436,6 +488,10 @@ impl SimRun {
         match self.phase {
             SimPhase::Done => Ok(None),
             SimPhase::Safety if is_over(self.end_of_faults) => self.end_faults(),
+            SimPhase::Idle { next_check } if is_over(next_check) => {
+                self.world.advance_to(next_check.max(self.world.now));
+                self.check_idle_stage()
+            }
             SimPhase::OneBrokerDown { down, deadline, next_check } if is_over(next_check) => {
                 self.world.advance_to(next_check);
                 self.check_progress_while_down(down, deadline)
@@ -445,6 +501,7 @@ impl SimRun {
                 self.check_recovery(deadline)
             }
             SimPhase::Safety
+            | SimPhase::Idle { .. }
             | SimPhase::OneBrokerDown { .. }
             | SimPhase::Liveness { .. }
             | SimPhase::Interactive => self.process_next_event(),
@@ -464,6 +521,24 @@ impl SimRun {
             Some(down) => self.check_progress_while_down(down, deadline),
             None => self.check_recovery(deadline),
         }
+    }
+
+    /// Checks the rules of an idle seed, and plans the next check. When its cluster has settled in
+    /// all stages, it has to recover like that of any seed.
+    fn check_idle_stage(&mut self) -> Result<Option<SimStepOutcome>, InvariantViolation> {
+        let idle = self.idle.as_mut().expect("an idle run has its stages");
+        let progress = idle.check(&mut self.world).inspect_err(|_| self.phase = SimPhase::Done)?;
+
+        match progress {
+            IdleProgress::UnderFaults => {}
+            // A broker that was asked to stop may have stopped only now.
+            IdleProgress::Healing => self.start_brokers_except(None),
+            IdleProgress::Settled => {
+                return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));
+            }
+        }
+        self.phase = SimPhase::Idle { next_check: self.world.now.plus_millis(CHECK_INTERVAL_MS) };
+        Ok(Some(SimStepOutcome::default()))
     }
 
     /// Runs one event, and passes its outcome to the nemesis and the rules.

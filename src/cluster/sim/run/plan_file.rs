@@ -1,7 +1,7 @@
 //! A fault plan as text. First come the lines about the cluster: `seed 7`, `brokers 3`, and if
-//! necessary `dedicated-controllers 3`, `seconds 60`, `transfers`, `shares`, `mutant NAME`;
-//! `may-lose-records` allows faults that exceed Kafka's contract. Then each line is a time and a
-//! fault in the command language (`damage BROKER KIND PLACE` exists only in plans).
+//! necessary `dedicated-controllers 3`, `seconds 60`, `transfers`, `shares`, `idle`,
+//! `mutant NAME`; `may-lose-records` allows faults that exceed Kafka's contract. Then each line is
+//! a time and a fault in the command language (`damage BROKER KIND PLACE` exists only in plans).
 //! `sim --emit-plan` writes plans; `sim --plan`, `replay --plan` and lessons read them.
 //!
 //! Invariant: a plan that was written and read gives exactly the same run.
@@ -9,7 +9,9 @@
 use crate::faults::commands::format_fault;
 use crate::faults::links::SimLinkFault;
 use crate::faults::{FaultPlan, SimDiskFault, SimFault, corruption};
-use crate::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunReport};
+use crate::run::{
+    BROKER_COUNTS, FAULT_SECONDS, IDLE_BROKER_COUNTS, SimOptions, SimRun, SimRunReport,
+};
 use crate::world::NodeCounts;
 use kafkarium_base::config::DEDICATED_CONTROLLERS_MAX;
 use kafkarium_base::mutant::Mutant;
@@ -82,6 +84,7 @@ impl FaultPlanFile {
 
         let header = [
             Some(format!("seed {seed}")),
+            self.options.runs_idle().then(|| "idle".to_owned()),
             Some(format!("brokers {}", self.broker_count())),
             self.options
                 .dedicated_controllers
@@ -112,7 +115,9 @@ impl FaultPlanFile {
     /// # Errors
     /// The line that cannot be read, and why.
     pub fn parse(text: &str) -> Result<FaultPlanFile, String> {
-        let mut options = SimOptions::for_seed(0);
+        // The possible numbers of brokers depend on this line, wherever it stands.
+        let is_idle = text.lines().any(|line| line.trim() == "idle");
+        let mut options = SimOptions { is_idle, ..SimOptions::for_seed(0) };
         let mut plan = FaultPlan::default();
         let mut has_seed = false;
         let mut commands = Vec::new();
@@ -133,6 +138,10 @@ impl FaultPlanFile {
             } else {
                 parse_and_set_option(&mut options, first, rest).map_err(with_number)?;
             }
+        }
+
+        if options.runs_idle() && options.has_load_options() {
+            return Err("an idle plan takes no `seconds`, `transfers`, `shares` or `jbod`".into());
         }
 
         let brokers = options.brokers.ok_or("how many brokers is missing: `brokers 3`")?;
@@ -226,7 +235,11 @@ fn parse_and_set_option(options: &mut SimOptions, name: &str, value: &str) -> Re
         ("seed", _) => {
             options.seed = value.parse().map_err(|_| format!("`{value}` is not a seed"))?
         }
-        ("brokers", _) => options.brokers = i32::try_from(number(BROKER_COUNTS)?).ok(),
+        ("brokers", _) => {
+            let counts = if options.is_idle { IDLE_BROKER_COUNTS } else { BROKER_COUNTS };
+            options.brokers = i32::try_from(number(counts)?).ok()
+        }
+        ("idle", "") => options.is_idle = true,
         ("dedicated-controllers", _) => {
             options.dedicated_controllers =
                 u8::try_from(number(0..=DEDICATED_CONTROLLERS_MAX.into())?).ok()

@@ -11,6 +11,7 @@ use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::due_work::DueWork;
 use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, WriteAndEventSequences};
 use kafkarium_faults::BrokerExit;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
@@ -193,7 +194,13 @@ impl SimBroker {
     }
 
     /// What its wall clock shows.
-    pub(super) fn wall_time(&self, now: Instant) -> WallTime {
+    pub(crate) fn wall_time(&self, now: Instant) -> WallTime {
         WallTime(wall_time(now).0 + self.skew_ms)
+    }
+
+    /// The work that Kafka's periodic checks would do on its broker now, by its own clocks.
+    pub(crate) fn find_due_work(&self, now: Instant) -> Vec<DueWork> {
+        let Some(broker) = &self.broker else { return Vec::new() };
+        broker.find_due_work(self.clock.local_time(now), self.wall_time(now))
     }
 }
