@@ -12,7 +12,8 @@
 //! frees their files: overwriting a file takes less than half the time of filling a new one. In a
 //! long load synced segments leave the page cache, whose memory the next ones reuse.
 //!
-//! Invariants: segments are flushed and synced in the order of their writes. A sync for votes and
+//! Invariants: segments are flushed and synced in the order of their writes. A sync that is due
+//! waits for one flush at most, however many segments wait for theirs. A sync for votes and
 //! metadata covers all of them, in any segment, and waits only for the records around them.
 //!
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
@@ -67,20 +68,35 @@ pub(crate) enum FsyncScope {
 pub(crate) enum FlushThreadTask {
     /// Write to the database.
     Flush(JournalFlushBatch),
-    /// Sync a segment.
-    Sync {
-        /// The number of its first write.
-        first_op: WriteSeq,
-        /// The end of its writes so far.
-        end: SyncedJournalPosition,
-        file: Arc<JournalSegmentFile>,
-        /// Whether it leaves the page cache afterwards.
-        evicts: bool,
-    },
+    /// Sync segments, in this order.
+    Sync(Vec<SegmentSync>),
     /// Delete spare files.
     Remove(Vec<PathBuf>),
     /// Return the database's unused space to the file system.
     Reclaim,
+}
+
+/// The sync of one segment.
+#[derive(Debug)]
+pub(crate) struct SegmentSync {
+    /// The number of its first write.
+    pub first_op: WriteSeq,
+    /// The end of its writes so far.
+    pub end: SyncedJournalPosition,
+    pub file: Arc<JournalSegmentFile>,
+    /// Whether it leaves the page cache afterwards.
+    pub evicts: bool,
+}
+
+impl SegmentSync {
+    fn new(segment: &JournalSegment, evicts: bool) -> SegmentSync {
+        SegmentSync {
+            first_op: segment.first_op_number(),
+            end: segment.end_position(),
+            file: Arc::clone(segment.file()),
+            evicts,
+        }
+    }
 }
 
 /// The kind of the task that is due next.
@@ -111,6 +127,8 @@ pub(crate) struct WriteAheadJournal {
     is_draining: bool,
     /// When the last flush ended, and how long it took.
     last_flush: (Instant, Duration),
+    /// Whether a sync has begun since the last flush.
+    has_synced_since_flush: bool,
     load_meter: StorageLoadMeter,
     /// How many of the full segments, from the oldest on, are known to be synced.
     synced_count: usize,
@@ -158,6 +176,7 @@ impl WriteAheadJournal {
             full_segments,
             is_draining: false,
             last_flush: (now, Duration::ZERO),
+            has_synced_since_flush: false,
             load_meter: StorageLoadMeter::new(now),
             opened_op: last_op,
             spare_files: Vec::new(),
@@ -292,7 +311,53 @@ impl WriteAheadJournal {
             .is_segment_mostly_deleted(self.full_segments.len() / 2, shared)
             .then_some((ended + elapsed, FlushThreadTaskKind::Flush));
         // Of two tasks that are due, the first one is returned.
-        [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))
+        let (at, kind) =
+            [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))?;
+
+        if matches!(kind, FlushThreadTaskKind::Flush)
+            && let Some(sync_at) = self.sync_before_flush(at, options, now)
+        {
+            return Some((sync_at, FlushThreadTaskKind::Sync));
+        }
+        Some((at, kind))
+    }
+
+    /// When a sync is due, if that is before the flush that is due at `flush_at`.
+    fn sync_before_flush(
+        &self,
+        flush_at: Instant,
+        options: &StoreOptions,
+        now: Instant,
+    ) -> Option<Instant> {
+        // They take turns: on a slow disk a sync is due again as soon as one has ended.
+        if flush_at <= now && self.has_synced_since_flush {
+            return None;
+        }
+
+        // The flush takes the oldest segment, which needs no sync if that is on time.
+        let oldest = self.full_segments.front().map(|waiting| waiting.first_write_at);
+        let is_on_time = flush_at <= oldest.or(self.first_write_at)? + options.flush_interval;
+        let is_oldest_covered = is_on_time && self.synced_count == 0;
+        let since = self.unsynced_write_times().nth(usize::from(is_oldest_covered))?;
+
+        let sync_at = since + self.sync_delay(options);
+        (sync_at <= flush_at.max(now)).then_some(sync_at)
+    }
+
+    /// How long a write waits for its sync under the present load. The rest of the interval within
+    /// which it has to be safe is for the sync itself.
+    fn sync_delay(&self, options: &StoreOptions) -> Duration {
+        match self.load_meter.level(options.peak_load_bytes) {
+            ClientLoadLevel::Idle => options.flush_interval * 9 / 10,
+            // A flush usually comes first, and makes the sync unnecessary.
+            ClientLoadLevel::Busy(_) => options.busy_interval * 3 / 4,
+            ClientLoadLevel::Peak => options.busy_interval / 2,
+        }
+    }
+
+    /// When the oldest unsynced write is due for its sync.
+    fn next_sync_at(&self, options: &StoreOptions) -> Option<Instant> {
+        Some(self.unsynced_write_times().next()? + self.sync_delay(options))
     }
 
     /// When spare files are removed next, and how many stay.
@@ -349,18 +414,12 @@ impl WriteAheadJournal {
             Some(at) if self.is_draining => Some((at, FlushThreadTaskKind::Flush)),
             _ => None,
         };
-        let sync = match load {
-            ClientLoadLevel::Idle => {
-                return flush.or_else(|| Some(self.next_idle_task(since, options, shared)));
-            }
-            // A flush usually comes first, and makes the sync unnecessary.
-            ClientLoadLevel::Busy(_) => {
-                self.unsynced_since().map(|since| since + half_interval + half_interval / 2)
-            }
-            ClientLoadLevel::Peak => self.unsynced_since().map(|since| since + half_interval),
-        };
+        if load == ClientLoadLevel::Idle {
+            return flush.or_else(|| Some(self.next_idle_task(since, options, shared)));
+        }
 
-        let tasks = sync
+        let tasks = self
+            .next_sync_at(options)
             .map(|at| (at, FlushThreadTaskKind::Sync))
             .into_iter()
             .chain(flush)
@@ -389,8 +448,7 @@ impl WriteAheadJournal {
         }
 
         let flush_at = since + options.flush_interval * SYNCED_FLUSH_FACTOR;
-        // The last tenth of the interval is for the sync itself.
-        match self.unsynced_since().map(|since| since + options.flush_interval * 9 / 10) {
+        match self.next_sync_at(options) {
             Some(sync_at) if sync_at < flush_at => (sync_at, FlushThreadTaskKind::Sync),
             _ => (flush_at, FlushThreadTaskKind::Flush),
         }
@@ -424,20 +482,7 @@ impl WriteAheadJournal {
             FlushThreadTaskKind::Flush => {
                 Ok(self.take_next_flush(options, shared)?.map(FlushThreadTask::Flush))
             }
-            FlushThreadTaskKind::Sync => {
-                let (segment, evicts) = match self.full_segments.get(self.synced_count) {
-                    Some(full) => (&full.segment, self.full_bytes > options.cached_bytes),
-                    None if self.first_unsynced_at.take().is_some() => (&self.current, false),
-                    None => return Ok(None),
-                };
-                let file = Arc::clone(segment.file());
-                Ok(Some(FlushThreadTask::Sync {
-                    first_op: segment.first_op_number(),
-                    end: segment.end_position(),
-                    file,
-                    evicts,
-                }))
-            }
+            FlushThreadTaskKind::Sync => Ok(self.take_due_syncs(options, now)),
             FlushThreadTaskKind::Remove => {
                 let Some((_, kept)) = self.next_removal(options, shared, now) else {
                     return Ok(None);
@@ -449,10 +494,30 @@ impl WriteAheadJournal {
         }
     }
 
-    /// The time of the oldest unsynced write. For a full segment, it is that of its first write.
-    fn unsynced_since(&self) -> Option<Instant> {
-        let full = self.first_unsynced_segment().map(|waiting| waiting.first_write_at);
-        full.or(self.first_unsynced_at)
+    /// The task that syncs the oldest unsynced segment, and the later ones that are due too.
+    fn take_due_syncs(&mut self, options: &StoreOptions, now: Instant) -> Option<FlushThreadTask> {
+        let delay = self.sync_delay(options);
+        let due = self.unsynced_write_times().take_while(|since| *since + delay <= now);
+        let count = due.count().max(1);
+
+        let evicts = self.full_bytes > options.cached_bytes;
+        let full = self.full_segments.range(self.synced_count..).take(count);
+        let mut syncs: Vec<_> = full.map(|full| SegmentSync::new(&full.segment, evicts)).collect();
+        if syncs.len() < count && self.first_unsynced_at.take().is_some() {
+            syncs.push(SegmentSync::new(&self.current, false));
+        }
+
+        self.has_synced_since_flush = true;
+        // Otherwise a backlog would now count as a light load, and wait for half a minute.
+        self.is_draining |= !self.full_segments.is_empty();
+        (!syncs.is_empty()).then_some(FlushThreadTask::Sync(syncs))
+    }
+
+    /// The time of the oldest unsynced write of each segment that waits for a sync, in order. For a
+    /// full segment, it is that of its first write.
+    fn unsynced_write_times(&self) -> impl Iterator<Item = Instant> {
+        let full = self.full_segments.range(self.synced_count..);
+        full.map(|waiting| waiting.first_write_at).chain(self.first_unsynced_at)
     }
 
     /// The oldest full segment that is not known to be synced.
@@ -525,6 +590,7 @@ impl WriteAheadJournal {
             self.rotate(options, shared)?;
         }
 
+        self.has_synced_since_flush = false;
         let mut flush = JournalFlushBatch::default();
         let mut cost = 0;
         while flush.segments.len() < FLUSH_SEGMENTS
@@ -682,6 +748,61 @@ mod tests {
         journal.take_due_task(&StoreOptions::default(), shared, at).expect("no error")
     }
 
+    /// Reports syncs as done.
+    fn complete(journal: &mut WriteAheadJournal, syncs: &[SegmentSync], shared: &DiskStoreShared) {
+        for sync in syncs {
+            journal.mark_synced_through(sync.first_op, sync.end, shared);
+        }
+    }
+
+    #[test]
+    fn syncs_and_the_flushes_of_a_backlog_take_turns() {
+        // The backlog is flushed because it is not synced, is large, or fills the journal.
+        for (backlog_bytes, is_journal_full) in [(u64::MAX, false), (1, false), (u64::MAX, true)] {
+            let directory = tempfile::tempdir().expect("a folder");
+            let mut journal = new_journal(directory.path());
+            let options =
+                StoreOptions { flush_bytes: 1_000, backlog_bytes, ..StoreOptions::default() };
+            let shared = DiskStoreShared::default();
+            shared.flush_requested.store(is_journal_full, Ordering::Release);
+            for _ in 0..10 {
+                append(&mut journal, 1_000, &options, &shared);
+            }
+
+            // The disk is so slow that a sync is due after each task.
+            let next_task = |journal: &mut WriteAheadJournal| {
+                append(journal, 10, &options, &shared);
+                let at = Instant::now() + Duration::from_secs(2);
+                journal.take_due_task(&options, &shared, at).expect("no error")
+            };
+            for _ in 0..3 {
+                let task = next_task(&mut journal);
+                let Some(FlushThreadTask::Sync(syncs)) = task else { panic!("{task:?}") };
+                complete(&mut journal, &syncs, &shared);
+                assert_eq!(shared.synced_op.load(Ordering::Acquire), journal.last_op);
+
+                let task = next_task(&mut journal);
+                assert!(matches!(task, Some(FlushThreadTask::Flush(_))), "{task:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_backlog_does_not_wait_for_its_flush_because_it_was_synced() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let mut journal = new_journal(directory.path());
+        let small_segments = StoreOptions { flush_bytes: 1, ..StoreOptions::default() };
+        let shared = DiskStoreShared::default();
+        for _ in 0..3 {
+            append(&mut journal, 600_000, &small_segments, &shared);
+        }
+
+        let task = task_after(&mut journal, 2, &shared);
+        let Some(FlushThreadTask::Sync(syncs)) = task else { panic!("{task:?}") };
+        complete(&mut journal, &syncs, &shared);
+        assert!(matches!(task_after(&mut journal, 2, &shared), Some(FlushThreadTask::Flush(_))));
+    }
+
     #[test]
     fn a_light_load_is_synced_within_a_second_and_flushed_after_half_a_minute() {
         let directory = tempfile::tempdir().expect("a folder");
@@ -692,14 +813,12 @@ mod tests {
         append(&mut journal, 100, &options, &shared);
         for write in 1..=3 {
             let task = task_after(&mut journal, 1, &shared);
-            let Some(FlushThreadTask::Sync { first_op, end, .. }) = task else {
-                panic!("{task:?}")
-            };
+            let Some(FlushThreadTask::Sync(syncs)) = task else { panic!("{task:?}") };
             // A write during a sync needs the next one.
             if write < 3 {
                 append(&mut journal, 100, &options, &shared);
             }
-            journal.mark_synced_through(first_op, end, &shared);
+            complete(&mut journal, &syncs, &shared);
             assert_eq!(shared.synced_op.load(Ordering::Acquire), write);
         }
 
@@ -720,7 +839,7 @@ mod tests {
 
         shared.start_offsets.take_for_flush(1);
         append(&mut journal, 100, &options, &shared);
-        assert!(matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Sync { .. })));
+        assert!(matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Sync(_))));
     }
 
     #[test]
@@ -747,10 +866,9 @@ mod tests {
         for _ in 0..5 {
             append(&mut journal, 10_000, &limits, &shared);
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");
-            if let Some(FlushThreadTask::Sync { first_op, end, file, evicts }) = task {
-                file.sync(evicts).expect("synced");
-                journal.mark_synced_through(first_op, end, &shared);
-                evicted.push(evicts);
+            if let Some(FlushThreadTask::Sync(syncs)) = task {
+                complete(&mut journal, &syncs, &shared);
+                evicted.extend(syncs.iter().map(|sync| sync.evicts));
             }
         }
         assert_eq!(evicted, [false, false, true, true]);

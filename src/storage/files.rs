@@ -273,9 +273,21 @@ pub fn remove_all(path: &Path) -> io::Result<()> {
     if is_folder { run_removal(path, || fs::remove_dir_all(path)) } else { remove_file(path) }
 }
 
-/// Creates a folder and the folders above it, if they are missing.
+/// Creates a folder and the folders above it, if they are missing. The new ones survive a power
+/// loss.
 pub fn create_folder(path: &Path) -> io::Result<()> {
-    run_observed_change(path, || DirBuilder::new().recursive(true).mode(0o700).create(path))
+    let absolute = std::path::absolute(path)?;
+    let missing_count = absolute.ancestors().take_while(|folder| !folder.exists()).count();
+    run_observed_change(path, || DirBuilder::new().recursive(true).mode(0o700).create(path))?;
+
+    for parent in absolute.ancestors().skip(1).take(missing_count) {
+        match sync_folder(parent) {
+            // A user may be allowed to create a folder in one that it cannot open.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            synced => synced?,
+        }
+    }
+    Ok(())
 }
 
 /// Whether a folder with an entry of this name can count as empty.

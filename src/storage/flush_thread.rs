@@ -6,7 +6,7 @@
 //!
 //! Not here: when a task is due (`backlog.rs`, `storage_thread.rs`).
 
-use crate::backlog::FlushThreadTask;
+use crate::backlog::{FlushThreadTask, SegmentSync};
 use crate::disk_space::try_lock_large_write;
 use crate::faults::DiskStoreShared;
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
@@ -56,20 +56,17 @@ impl FlushThread {
             self.shared.sleep_injected_delay();
             let job = match task {
                 FlushThreadTask::Flush(flush) => self.run_flush(flush),
-                FlushThreadTask::Sync { first_op, end, file, evicts } => match file.sync(evicts) {
-                    Ok(()) => JournalJob::Synced(first_op, end),
-                    Err(error) => self.fail(&format!("journal: {error}")),
-                },
+                FlushThreadTask::Sync(syncs) => self.run_syncs(syncs),
                 FlushThreadTask::Remove(paths) => {
                     // A file that stays does no harm: the next start removes it.
                     paths.iter().for_each(|path| drop(files::remove_file(path)));
                     self.shared.disk_space.measure();
-                    JournalJob::SpaceFreed
+                    JournalJob::TaskEnded
                 }
                 FlushThreadTask::Reclaim => {
                     self.shared.is_flush_blocked.store(true, Ordering::Release);
                     match reclaim::reclaim_space(&self.database, &self.shared) {
-                        Ok(()) => JournalJob::SpaceFreed,
+                        Ok(()) => JournalJob::TaskEnded,
                         Err(error) => self.fail(&format!("database: {error}")),
                     }
                 }
@@ -83,6 +80,20 @@ impl FlushThread {
     fn fail(&self, reason: &str) -> JournalJob {
         self.shared.mark_failed(reason, &self.notify);
         JournalJob::Flushed(Vec::new())
+    }
+
+    /// Syncs segments, and reports each at once, because clients may wait for it.
+    fn run_syncs(&self, syncs: Vec<SegmentSync>) -> JournalJob {
+        for SegmentSync { first_op, end, file, evicts } in syncs {
+            if self.shared.is_killed() {
+                break;
+            }
+            if let Err(error) = file.sync(evicts) {
+                return self.fail(&format!("journal: {error}"));
+            }
+            drop(self.jobs.send(JournalJob::Synced(first_op, end)));
+        }
+        JournalJob::TaskEnded
     }
 
     /// Writes segments to the database. If that fails they stay in `flushing`, where a sync and a

@@ -53,8 +53,8 @@ pub(crate) enum JournalJob {
     Synced(WriteSeq, SyncedJournalPosition),
     /// A flush has found no space on the disk until the store is closed; its segments stay.
     FlushAbandoned,
-    /// Spare files are deleted, or the database is smaller.
-    SpaceFreed,
+    /// A task other than a flush has ended.
+    TaskEnded,
     /// Flip a byte of the last record.
     CorruptTail,
     /// Stop: after everything is flushed, or synced in the journal, or at once.
@@ -260,7 +260,6 @@ impl JournalThread {
                 journal.recycle_segments(segments, &self.options, &self.shared);
             }
             JournalJob::Synced(first_op, end) => {
-                self.progress.busy_since = None;
                 self.lock_journal().mark_synced_through(first_op, end, &self.shared);
                 self.shared.notify_capacity_available(&self.notify);
             }
@@ -268,7 +267,7 @@ impl JournalThread {
                 self.progress.busy_since = None;
                 self.progress.is_flush_abandoned = true;
             }
-            JournalJob::SpaceFreed => self.progress.busy_since = None,
+            JournalJob::TaskEnded => self.progress.busy_since = None,
             JournalJob::CorruptTail => {
                 let path = self.lock_journal().newest_record_path();
                 drop(crate::journal::corrupt_segment_tail(&path));

@@ -310,7 +310,7 @@ impl JournalSegment {
         header.put_slice(&seed.encode_end_mark(first_op));
         file.write_all_at(&header, 0)?;
 
-        // A power loss may undo this. The header has all that a start needs.
+        // A power loss may undo this until the first sync. The header has all that a start needs.
         files::rename(&former_path, &path)?;
         let position = SEGMENT_HEADER as u64;
         let synced = SyncedJournalPosition { position: 0, next_op: first_op };

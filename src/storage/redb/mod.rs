@@ -68,6 +68,8 @@ const FORMAT_KEY: &str = "format";
 const FLUSHED_KEY: &str = "flushed";
 /// See [`DatabaseSpaceUsage::unused_bytes`]. Earlier versions ignore it.
 const UNUSED_KEY: &str = "unused";
+/// Exists while [`DatabaseSpaceUsage::has_deleted_log`] is true. Earlier versions ignore it.
+const DELETED_LOG_KEY: &str = "deleted log";
 
 /// The batch tables, opened for reading as the last flush left them.
 struct DbReadSnapshot {
@@ -291,7 +293,8 @@ impl LogDatabase {
         }
 
         contents.flushed = store.get(FLUSHED_KEY)?.map_or(0, |flushed| flushed.value());
-        self.set_space_usage(store.get(UNUSED_KEY)?.map_or(0, |unused| unused.value()), true);
+        let unused_bytes = store.get(UNUSED_KEY)?.map_or(0, |unused| unused.value());
+        self.set_space_usage(unused_bytes, store.get(DELETED_LOG_KEY)?.is_some());
         for entry in read.open_table(LOGS)?.iter()? {
             let (id, row) = entry?;
             let id = id.value();
@@ -549,6 +552,13 @@ impl LogDatabase {
             let freed = writer.deleted_bytes.saturating_sub(writer.rewritten_bytes);
             usage.unused_bytes = usage.unused_bytes.saturating_sub(appended) + freed;
             store.insert(UNUSED_KEY, usage.unused_bytes)?;
+
+            usage.has_deleted_log |= !changes.deleted.is_empty();
+            if usage.has_deleted_log && usage.unused_bytes > 0 {
+                store.insert(DELETED_LOG_KEY, 1)?;
+            } else {
+                store.remove(DELETED_LOG_KEY)?;
+            }
         }
 
         write.commit()?;
@@ -558,10 +568,7 @@ impl LogDatabase {
             *lock_unpoisoned(&self.holes) = holes;
         }
         self.flushed.store(changes.last_op, Ordering::Release);
-        self.set_space_usage(
-            usage.unused_bytes,
-            usage.has_deleted_log || !changes.deleted.is_empty(),
-        );
+        self.set_space_usage(usage.unused_bytes, usage.has_deleted_log);
         Ok(())
     }
 
@@ -613,7 +620,50 @@ fn io_error(error: io::Error) -> DatabaseError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafkarium_engine::io::StorageOp;
+    use kafkarium_protocol::ids::{PartitionId, TopicId};
+    use kafkarium_protocol::records::BatchBuilder;
     use std::sync::atomic::{AtomicBool, Ordering};
+
+    #[test]
+    fn whether_unused_space_is_of_a_deleted_log_is_known_after_a_restart() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let open = || {
+            let tables = LogDatabase::open(&folder.path().join("store.redb"), 1024 * 1024);
+            let tables = tables.expect("opened");
+            let contents = tables.load_metadata().expect("read");
+            (tables, contents)
+        };
+        let flush = |ops: Vec<StorageOp>| {
+            let (tables, LogDatabaseMetadata { mut rows, flushed, .. }) = open();
+            let changes = StorageFlushChanges::from_ops(ops, flushed + 1, &rows);
+            tables.commit_flush(&changes, &mut rows).expect("flushed");
+        };
+        let usage = || {
+            let usage = open().0.space_usage();
+            (usage.unused_bytes > 0, usage.has_deleted_log)
+        };
+
+        let logs = [LogId(1), LogId(2), LogId(3)];
+        for (number, log) in (0..).zip(logs) {
+            let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), number);
+            let batch = BatchBuilder::new().with_keyless_record(1, &vec![7; 200_000]).build();
+            flush(vec![
+                StorageOp::CreateLog { log, partition, topic: "orders".to_owned() },
+                StorageOp::Append { log, batch: batch.expect("a batch") },
+            ]);
+        }
+
+        flush(vec![StorageOp::Trim { log: logs[0], start_offset: 1 }]);
+        assert_eq!(usage(), (true, false));
+        flush(vec![StorageOp::DeleteLog { log: logs[1] }]);
+        flush(Vec::new());
+        assert_eq!(usage(), (true, true));
+
+        open().0.vacuum(&|| false).expect("copied");
+        flush(vec![StorageOp::Trim { log: logs[2], start_offset: 1 }]);
+        assert_eq!(usage(), (true, false));
+    }
 
     /// After a kill during its creation the database can still be opened.
     #[test]

@@ -6,8 +6,8 @@
 //! Not here: when it is done (`reclaim.rs`).
 
 use super::{
-    DATA, DatabaseError, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, STORE, TEMP_EXTENSION,
-    UNUSED_KEY, catch_redb_panic, holes,
+    DATA, DELETED_LOG_KEY, DatabaseError, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, STORE,
+    TEMP_EXTENSION, UNUSED_KEY, catch_redb_panic, holes,
 };
 use crate::{files, lock_unpoisoned};
 use redb::{
@@ -106,7 +106,11 @@ fn commit_as_compact(database: &Database) -> Result<()> {
     match database.begin_read()?.open_table(STORE) {
         // It was never flushed to, and this table would claim otherwise.
         Err(TableError::TableDoesNotExist(_)) => {}
-        _ => drop(write.open_table(STORE)?.remove(UNUSED_KEY)?),
+        _ => {
+            let mut store = write.open_table(STORE)?;
+            store.remove(UNUSED_KEY)?;
+            store.remove(DELETED_LOG_KEY)?;
+        }
     }
     Ok(write.commit()?)
 }
