@@ -15,6 +15,7 @@ use crate::cli::hosting::hosted::{
 use crate::cli::hosting::ready_file::ReadyFile;
 use crate::cli::learn::incident::{self, ClassArgs};
 use clap::Args;
+use kafkarium_live::data_loss_notices::DataLossNotices;
 use kafkarium_live::events::{self, JsonEventEncoder};
 use kafkarium_live::{BrokerOrHostEvent, LiveCluster};
 use kafkarium_text::escape;
@@ -87,8 +88,13 @@ fn serve(
     } else {
         BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?
     };
-    let mut printer =
-        EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
+    let mut printer = EventPrinter {
+        cluster,
+        output,
+        last_event: 0,
+        encoder: JsonEventEncoder::default(),
+        losses: DataLossNotices::default(),
+    };
 
     with_start_notice(cluster, || await_ready(cluster, &mut printer, shutdown))?;
     if shutdown.load(Ordering::Acquire) {
@@ -112,6 +118,10 @@ fn serve(
     if shutdown.load(Ordering::Acquire) {
         return Ok(());
     }
+
+    // What the start has lost is reported before the cluster counts as ready.
+    printer.print_new_events();
+    printer.print_all_losses();
 
     let addresses = cluster.bootstrap_servers() + &hosted.format_extra_addresses();
     output::print_notice(&format!("kafkarium: ready at {addresses}"));
@@ -190,6 +200,19 @@ struct EventPrinter<'a> {
     /// The number of the last printed event.
     last_event: u64,
     encoder: JsonEventEncoder,
+    losses: DataLossNotices,
+}
+
+impl Drop for EventPrinter<'_> {
+    fn drop(&mut self) {
+        self.print_all_losses();
+    }
+}
+
+fn print_losses(lines: Vec<String>) {
+    for line in lines {
+        output::print_notice(&format!("kafkarium: {line}"));
+    }
 }
 
 impl EventPrinter<'_> {
@@ -197,9 +220,16 @@ impl EventPrinter<'_> {
         self.output.push(format!("{line}\n").as_bytes());
     }
 
+    /// Prints the losses so far, without waiting for further events about the same damage.
+    fn print_all_losses(&mut self) {
+        print_losses(self.losses.take_all(self.cluster));
+    }
+
     /// Prints the new events. Without a reader they stay in the history, which drops the oldest
     /// ones.
     fn print_new_events(&mut self) {
+        let now = Instant::now();
+        print_losses(self.losses.take_complete(self.cluster, now));
         if !self.output.has_capacity() {
             return;
         }
@@ -208,7 +238,7 @@ impl EventPrinter<'_> {
             self.print_line(&json!({ "event": "gap" }));
         }
 
-        let EventPrinter { cluster, output, last_event, encoder } = self;
+        let EventPrinter { cluster, output, last_event, encoder, losses } = self;
         // Events are written in chunks, because each push wakes the writing thread.
         let mut written = Vec::new();
         encoder.encode_each(cluster, &events, |event, line| {
@@ -226,10 +256,8 @@ impl EventPrinter<'_> {
             {
                 output::print_notice(&format!("kafkarium: {notice}"));
             }
+            losses.record(event, now);
             if let Some(line) = line {
-                if let Some(loss) = events::format_data_loss(&line) {
-                    output::print_notice(&format!("kafkarium: {loss}"));
-                }
                 serde_json::to_writer(&mut written, &line).expect("a vector takes everything");
                 written.push(b'\n');
             }

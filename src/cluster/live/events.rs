@@ -346,31 +346,6 @@ pub fn format_host_notice(event: &HostHistoryEvent) -> Option<String> {
     })
 }
 
-/// The sentence for records that a disk has lost, which people see too.
-pub fn format_data_loss(event: &Value) -> Option<String> {
-    let broker = &event["broker"];
-    let partition = event["partition"].as_str().unwrap_or("a partition");
-    let offsets = || match (event["from"].as_i64(), event["until"].as_i64()) {
-        (Some(from), Some(until)) => format!("offsets {from} to {}", until - 1),
-        (from, _) => format!("offsets from {} on", from.unwrap_or(0)),
-    };
-    let is_certain = event["is_certain"] == true;
-    let reason = event["reason"].as_str().unwrap_or_default();
-
-    match event["event"].as_str()? {
-        "log_damaged" => {
-            let lacks = if is_certain { "lacks" } else { "may lack" };
-            Some(format!("broker {broker} {lacks} {} of {partition}: {reason}", offsets()))
-        }
-        "leads_with_loss" => {
-            let are = if is_certain { "are" } else { "may be" };
-            Some(format!("{} of {partition} {are} lost: no other replica is complete", offsets()))
-        }
-        "store_damaged" => Some(format!("the store of broker {broker} is damaged: {reason}")),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -27,6 +27,7 @@ mod clock;
 mod command_state;
 mod connection;
 mod connection_tasks;
+pub mod data_loss_notices;
 mod demo_progress;
 pub mod events;
 mod execute;

@@ -51,3 +51,22 @@ fn a_lost_store_is_rebuilt_from_the_other_brokers() {
     server.start_process();
     server.ctl("wait under-replicated = 0 --within 60s");
 }
+
+#[test]
+fn a_damaged_store_is_reported_in_one_line_that_counts_internal_partitions() {
+    let mut server = ServerProcess::start(&["--durability=process"]);
+    server.ctl("topic create orders --partitions 2");
+    server.ctl("produce orders --value lamp");
+    server.ctl("consume orders --group billing --max 1");
+    server.stop_process();
+    server.damage_store(2);
+    server.start_process();
+    server.ctl("wait under-replicated = 0 --within 60s");
+    server.stop_process();
+
+    let stderr = server.stderr();
+    let lines: Vec<&str> = stderr.lines().filter(|line| line.contains("broker 2")).collect();
+    let [line] = lines[..] else { panic!("{stderr}") };
+    assert!(line.starts_with("kafkarium: the store of broker 2 is damaged: "), "{line}");
+    assert!(line.ends_with("of orders-1 and records of 50 internal partitions"), "{line}");
+}

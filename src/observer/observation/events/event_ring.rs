@@ -74,6 +74,9 @@ pub(crate) struct ClusterEvent {
     pub(super) topic: Option<String>,
     #[serde(skip)]
     pub(super) group: Option<String>,
+    /// It is about records that a broker's disk has lost.
+    #[serde(skip)]
+    is_log_damage: bool,
 }
 
 /// What an explanation needs to know of an event, beyond its kind.
@@ -127,11 +130,11 @@ impl ClusterEvent {
     /// The line of text: that of the event, or a summary if the entry combines several.
     pub(crate) fn text(&self) -> String {
         let n = self.count;
-        let partitions = PartitionCount {
+        let all_partitions = PartitionCount {
             user: n.saturating_sub(self.internal_count),
             internal: self.internal_count,
         };
-        let partitions = partitions.shortened();
+        let partitions = all_partitions.shortened();
 
         match self.kind {
             _ if n == 1 => self.text.clone(),
@@ -149,6 +152,10 @@ impl ClusterEvent {
             TimelineEventKind::Truncated => match self.broker {
                 Some(broker) => format!("broker {broker} truncated its log of {partitions}"),
                 None => format!("logs of {partitions} were truncated"),
+            },
+            TimelineEventKind::DiskFault => match self.broker {
+                Some(broker) => format!("broker {broker} may lack records of {all_partitions}"),
+                None => format!("replicas of {all_partitions} may lack records"),
             },
             TimelineEventKind::TopicChanged if n == 2 => {
                 format!("{} and one more change of topics", self.text)
@@ -294,14 +301,14 @@ impl EventRing {
         let partition = new.partition.as_ref().map(|(id, _)| *id);
         let single = self.new_entry(&new, source);
 
-        let id = match self.find_merge_target(&new) {
+        let id = match self.find_merge_target(&single) {
             Some(id) => {
-                // An ISR can change twice within one entry.
+                // An ISR can change twice within one entry, and a log be damaged in two places.
                 let is_isr_change = matches!(
                     new.kind,
                     TimelineEventKind::IsrExpanded | TimelineEventKind::IsrShrunk
                 );
-                let is_repeated = is_isr_change
+                let is_repeated = (is_isr_change || single.is_log_damage)
                     && partition.is_some_and(|partition| self.counted.contains(&(id, partition)));
                 self.merge_into(id, single, is_repeated)
             }
@@ -376,6 +383,7 @@ impl EventRing {
             arrival: self.revision,
             topic: topic.cloned(),
             group: group.cloned(),
+            is_log_damage: matches!(source, Some(EventKind::LogDamaged { .. })),
         }
     }
 
@@ -450,11 +458,12 @@ impl EventRing {
     }
 
     /// The entry that a new one is combined with.
-    fn find_merge_target(&self, new: &NewClusterEvent) -> Option<u64> {
-        if !is_mergeable(new.kind) {
+    fn find_merge_target(&self, new: &ClusterEvent) -> Option<u64> {
+        if !is_mergeable(new.kind) && !new.is_log_damage {
             return None;
         }
 
+        let is_of_one_broker = new.kind == TimelineEventKind::Truncated || new.is_log_damage;
         let is_similar = |entry: &&ClusterEvent| {
             let distance_ms = entry.at_ms.abs_diff(new.at_ms);
             let is_same_repair =
@@ -468,8 +477,9 @@ impl EventRing {
                 && (is_same_repair
                     || is_next_step
                     || (distance_ms <= MERGE_WINDOW_MS && entry.cause == new.cause))
-                && (new.kind != TimelineEventKind::Truncated || entry.broker == new.broker)
-                && (!new.is_ongoing || entry.open > 0)
+                && entry.is_log_damage == new.is_log_damage
+                && (!is_of_one_broker || entry.broker == new.broker)
+                && (new.open == 0 || entry.open > 0)
         };
         let mut candidates = self.ring.iter().rev().take(MERGE_CANDIDATES as usize);
         candidates.find(is_similar).map(|entry| entry.id)
@@ -764,6 +774,30 @@ mod tests {
         assert_eq!(elect(1_000, 2), ["LeaderElected Some(0)", "LeaderElected Some(1)"]);
         let texts = elect(2_000, 9_999);
         assert_eq!((&texts[0][..], texts.len()), ("2 partitions have new leaders", 1 + 9_999));
+    }
+
+    #[test]
+    fn the_damaged_logs_of_a_broker_are_one_entry_apart_from_other_faults_of_its_disk() {
+        let mut events = EventRing::default();
+        let mut add = |broker, number: Option<i32>| {
+            let fault = new(&mut events, 1_000, TimelineEventKind::DiskFault, None, number);
+            let source = number.map(|number| EventKind::LogDamaged {
+                partition: partition(number).0,
+                from: 0,
+                until: None,
+                is_certain: true,
+                reason: String::new(),
+            });
+            let fault = NewClusterEvent { broker: Some(BrokerId(broker)), ..fault };
+            events.add_with_source(fault, source.as_ref());
+        };
+        add(1, None);
+        (0..53).for_each(|number| add(1, Some(number)));
+        add(2, Some(0));
+
+        let entries = events.timeline(2_000, 60_000).events;
+        assert_eq!(entries.len(), 3);
+        assert_eq!(entries[1].text, "broker 1 may lack records of 53 partitions");
     }
 
     #[test]
