@@ -80,7 +80,7 @@ pub(crate) struct LiveClusterArgs {
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
     pub brokers: Option<u8>,
     /// Number of brokers that vote in the metadata quorum [default: 3, or 1 with fewer than 3
-    /// brokers]
+    /// brokers; with --sim the first 3 brokers vote, so 2 brokers have 2 voters]
     #[arg(long, value_name = "N", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
     pub controllers: Option<u8>,

@@ -117,7 +117,7 @@ impl SimReplayArgs {
             self.socket.as_deref(),
             None,
             &format!("kafkarium replay {run_arguments}{}", self.world.to_flags()),
-            None,
+            self.console.options(),
         )
     }
 
@@ -150,7 +150,7 @@ impl SimReplayArgs {
                 self.socket.as_deref(),
                 None,
                 &repro_command,
-                screen_name,
+                ConsoleOptions { screen_name, ..self.console.options() },
             );
         }
 
@@ -182,7 +182,7 @@ pub(crate) fn run_sim_console(
     socket: Option<&Path>,
     http: Option<HttpListener>,
     repro_command: &str,
-    screen_name: Option<String>,
+    options: ConsoleOptions,
 ) -> CliResult {
     let shutdown = if console.is_line_mode() { Some(register_shutdown_flag()?) } else { None };
     let is_paused = sim.time_to_next_event().is_none();
@@ -211,12 +211,9 @@ pub(crate) fn run_sim_console(
     let panic_slot = backend.panic_handle();
     let result = match shutdown {
         Some(shutdown) => console.run_line_mode_with(&mut backend, &shutdown, is_paused, &on_input),
-        None => {
-            let options = ConsoleOptions { screen_name, ..console.options() };
-            run::run_console(LessonBackend::new(backend), options)
-                .map(|_| ())
-                .map_err(CliError::from)
-        }
+        None => run::run_console(LessonBackend::new(backend), options)
+            .map(|_| ())
+            .map_err(CliError::from),
     };
 
     match panic_slot.message() {

@@ -126,7 +126,7 @@ impl UpArgs {
         let console = ConsoleOptions { ..self.console.options() };
 
         if self.sim {
-            return self.run_simulated();
+            return self.run_simulated(console);
         }
         let shutdown =
             if self.console.is_line_mode() { register_shutdown_flag()? } else { Arc::default() };
@@ -271,7 +271,7 @@ impl UpArgs {
     }
 
     /// The same console on a simulated cluster.
-    fn run_simulated(&self) -> CliResult {
+    fn run_simulated(&self, console: ConsoleOptions) -> CliResult {
         let seed = self.seed.unwrap_or_else(replay::random_seed);
         let racks = self.host.racks.clone().unwrap_or_default();
 
@@ -283,6 +283,16 @@ impl UpArgs {
                 "--init needs brokers with ports: a simulated cluster has none",
             ));
         }
+
+        let mut warnings = Vec::new();
+        if self.host.timing == TimingArg::Tolerant {
+            warnings.push(
+                "--timing tolerant has no effect with --sim: a busy machine does not delay \
+                 simulated brokers"
+                    .to_owned(),
+            );
+        }
+        output::print_warnings(&warnings);
 
         let brokers = self.host.brokers.unwrap_or(LiveClusterArgs::DEFAULT_BROKERS);
         let dedicated_controllers = self.host.dedicated_controllers.unwrap_or(0);
@@ -323,7 +333,7 @@ impl UpArgs {
             self.host.socket.as_deref(),
             http,
             &repro_command,
-            None,
+            ConsoleOptions { start_message: start_message(None, &warnings), ..console },
         )
     }
 

@@ -257,6 +257,19 @@ fn a_closed_pipe_is_no_error() {
 }
 
 #[test]
+fn a_simulated_cluster_warns_that_it_ignores_the_tolerant_timing_of_an_option() {
+    let home = home();
+    for (timing, warns) in [(&["--timing", "tolerant"][..], true), (&[], false)] {
+        let mut command = kafkarium(home.path());
+        command.env("KAFKARIUM_TIMING", "tolerant");
+        command.args(["up", "--sim", "--seed", "3", "--empty", "--plain"]).args(timing);
+        let ended = command.run_with_input("expect alive = 3\n");
+        assert!(ended.is_success(), "{ended:?}");
+        assert_eq!(ended.stderr.contains("--timing tolerant has no effect"), warns, "{ended:?}");
+    }
+}
+
+#[test]
 fn piped_commands_set_the_exit_code() {
     let home = home();
     for (lines, code) in [("expect alive = 3\n", 0), ("expect alive = 4\nexpect alive = 3\n", 1)] {
