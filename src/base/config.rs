@@ -364,7 +364,8 @@ pub struct ClusterConfig {
     pub partitions_per_step: usize,
     /// How many log directories each broker has (`log.dirs`).
     pub log_dirs: u8,
-    /// `log.cleaner.backoff.ms`: how long the cleaner waits if no log needs compaction.
+    /// `log.cleaner.backoff.ms` at the start: how long the cleaner waits if no log needs
+    /// compaction. It can change while brokers run.
     pub cleaner_backoff_ms: u64,
     /// `log.cleaner.enable`.
     pub cleaner_enabled: bool,
@@ -376,6 +377,7 @@ pub struct ClusterConfig {
     pub num_partitions: i32,
     pub default_replication_factor: i16,
     pub min_insync_replicas: i32,
+    /// `producer.id.expiration.ms` at the start. It can change while brokers run.
     pub producer_id_expiration_ms: u64,
     /// `group.consumer.assignors`, the first being the default.
     pub group_consumer_assignors: Vec<ServerSideAssignor>,

@@ -194,7 +194,11 @@ static CONVERTED_FIELDS: &[NumericBrokerConfigAccessor] = &[
     NumericBrokerConfigAccessor {
         name: "leader.imbalance.check.interval.seconds",
         get: |config| {
-            i64::try_from(config.leader_imbalance_check_interval_ms / 1_000).unwrap_or(i64::MAX)
+            match config.leader_imbalance_check_interval_ms {
+                // The conversion to milliseconds has saturated.
+                u64::MAX => i64::MAX,
+                interval_ms => (interval_ms / 1_000).cast_signed(),
+            }
         },
         set: |config, value| {
             let seconds = u64::try_from(value).expect("a value within the table's range");

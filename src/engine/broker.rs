@@ -376,6 +376,7 @@ impl Broker {
         ]
         .into_iter()
         .fold(None, Wake::earlier)
+        .filter(|wake| wake.at < Instant::NEVER)
     }
 
     /// A snapshot of the broker's state.

@@ -92,7 +92,13 @@ impl RpcTracker {
         assert!(to != cx.broker, "a broker sends no request to itself");
         self.last_id += 1;
         let id = self.last_id;
-        self.track(InFlightRpc { id, to, purpose, deadline: cx.now.plus_millis(timeout_ms) });
+        // A request that timed out at once would be sent again at the same instant, for ever.
+        self.track(InFlightRpc {
+            id,
+            to,
+            purpose,
+            deadline: cx.now.plus_millis(timeout_ms.max(1)),
+        });
 
         let message = PeerMessage::new(id, PeerMessageBody::Request(request));
         cx.send_to_peer(to, PeerMessage { timeout_ms: Some(timeout_ms), ..message });

@@ -32,6 +32,7 @@ mod live;
 mod mutants;
 mod recording;
 mod secure;
+mod settings;
 mod sim;
 mod sql;
 mod storage;

@@ -327,12 +327,9 @@ mod tests {
                 find_config_def(ConfigScope::Broker, name).expect("it is in the table"),
             )
         };
-        assert!(is_listed("max.connections") && is_listed("connections.max.idle.ms"));
+        assert!(is_listed("fetch.max.bytes") && is_listed("connections.max.idle.ms"));
         assert!(!is_listed("broker.session.timeout.ms"), "its default is shorter than Kafka's");
-        assert!(
-            !is_listed("leader.imbalance.per.broker.percentage"),
-            "its text names a difference"
-        );
+        assert!(!is_listed("compressed.records.validation.enable"), "its text names a difference");
     }
 
     #[test]

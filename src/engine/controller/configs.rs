@@ -573,6 +573,26 @@ pub(crate) fn broker_config_value(
     effective_broker_config_value(image, cluster, Some(broker), name)
 }
 
+/// `log.cleaner.backoff.ms` on a broker.
+pub(crate) fn cleaner_backoff_ms(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: BrokerId,
+) -> u64 {
+    let value = broker_config_value(image, cluster, broker, "log.cleaner.backoff.ms");
+    value.and_then(|value| value.trim().parse().ok()).unwrap_or(cluster.cleaner_backoff_ms)
+}
+
+/// `producer.id.expiration.ms` on a broker.
+pub fn producer_id_expiration_ms(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: BrokerId,
+) -> u64 {
+    let value = broker_config_value(image, cluster, broker, "producer.id.expiration.ms");
+    value.and_then(|value| value.trim().parse().ok()).unwrap_or(cluster.producer_id_expiration_ms)
+}
+
 /// The effective value of a broker configuration. Without a `broker`, only the values for all
 /// brokers count.
 fn effective_broker_config_value(

@@ -6,12 +6,15 @@
 //! can differ in the removed records, but not in those that both have. A log that cannot be read is
 //! skipped until the next start, as in Kafka.
 
-use super::timers::ReplicaManagerTimer;
+use super::timers::{ReplicaManagerTimer, nonzero_interval_ms};
 use super::{ReplicaManager, ReplicaManagerContext};
+use crate::controller::configs::cleaner_backoff_ms;
 use crate::io::Ctx;
 use crate::log::{CleaningPass, CleaningStepResult};
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// The pause after each slice, in milliseconds, so that cleaning takes a small part of a broker's
 /// time.
@@ -25,29 +28,47 @@ pub(super) struct LogCleaner {
     in_progress: Option<(PartitionId, CleaningPass)>,
     /// Logs that could not be read.
     pub(super) unreadable: BTreeSet<PartitionId>,
+    /// The pause for `log.cleaner.backoff.ms`, while no log needs compaction.
+    backoff: Option<Range<Instant>>,
 }
 
 impl ReplicaManager {
     /// Cleans a slice of the current log, or looks for a log to clean.
     pub(super) fn run_cleaner_step(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
+        self.cleaner.backoff = None;
         let pause_ms = match self.cleaner.in_progress.take() {
-            Some(_) if !env.config.cleaner_enabled => env.config.cleaner_backoff_ms,
+            Some(_) if !env.config.cleaner_enabled => None,
             Some((id, cleaning)) if !cx.log_reader().has_write_capacity() => {
                 self.cleaner.in_progress = Some((id, cleaning));
-                STORE_FULL_PAUSE_MS
+                Some(STORE_FULL_PAUSE_MS)
             }
-            Some((id, cleaning)) => {
-                if self.continue_cleaning(cx, id, cleaning) {
-                    PAUSE_MS
-                } else {
-                    env.config.cleaner_backoff_ms
-                }
-            }
-            None if env.config.cleaner_enabled && self.begin_cleaning(cx) => PAUSE_MS,
-            None => env.config.cleaner_backoff_ms,
+            Some((id, cleaning)) => self.continue_cleaning(cx, id, cleaning).then_some(PAUSE_MS),
+            None if env.config.cleaner_enabled && self.begin_cleaning(cx) => Some(PAUSE_MS),
+            None => None,
         };
 
-        self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Cleaner);
+        match pause_ms {
+            Some(pause_ms) => {
+                self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Cleaner)
+            }
+            None => self.back_off_cleaner(cx.now, env),
+        }
+    }
+
+    /// Lets the cleaner wait until `log.cleaner.backoff.ms` after `since`.
+    pub(super) fn back_off_cleaner(&mut self, since: Instant, env: &ReplicaManagerContext) {
+        let backoff_ms = cleaner_backoff_ms(env.image, env.config, env.broker);
+        let until = since.plus_millis(nonzero_interval_ms(backoff_ms));
+        self.cleaner.backoff = Some(since..until);
+        self.timers.set(until, ReplicaManagerTimer::Cleaner);
+    }
+
+    /// Applies a new `log.cleaner.backoff.ms` to the current pause too.
+    pub(super) fn reconfigure_cleaner(&mut self, env: &ReplicaManagerContext) {
+        if let Some(backoff) = self.cleaner.backoff.take() {
+            self.timers.cancel(backoff.end, ReplicaManagerTimer::Cleaner);
+            self.back_off_cleaner(backoff.start, env);
+        }
     }
 
     /// Cleans the next slice of a pass. Returns whether to continue at once, with this log or the

@@ -228,7 +228,7 @@ impl ReplicaManager {
             broker_epoch,
             session_id: fetcher.session_id,
             session_epoch: fetcher.session_epoch,
-            max_wait_ms: u32::try_from(env.config.replica_fetch_wait_max_ms).unwrap_or(u32::MAX),
+            max_wait_ms: u32::try_from(env.fetch_wait_max_ms()).unwrap_or(u32::MAX),
             min_bytes: 1,
             max_bytes: env.config.replica_fetch_response_max_bytes,
             partitions,
@@ -346,7 +346,7 @@ impl ReplicaManager {
             })) if fetcher.session_id != NO_SESSION_ID => fetcher.reset_session(),
             Ok(_) | Err(_) => {
                 fetcher.reset_session();
-                let at = cx.now.plus_millis(env.config.replica_fetch_backoff_ms);
+                let at = cx.now.plus_millis(env.fetch_backoff_ms());
                 fetcher.not_before = Some(at);
                 self.timers.set(at, ReplicaManagerTimer::Fetcher(leader));
             }
@@ -614,7 +614,7 @@ impl ReplicaManager {
         let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         if fetcher.paused.insert(id) {
             let errors = fetcher.errors.entry(id).or_default();
-            let at = cx.now.plus_millis(backoff_ms(*errors, env.config.replica_fetch_backoff_ms));
+            let at = cx.now.plus_millis(backoff_ms(*errors, env.fetch_backoff_ms()));
             *errors = errors.saturating_add(1);
             self.timers.set(at, ReplicaManagerTimer::FetchPartition(leader, id));
         }
@@ -632,7 +632,7 @@ fn backoff_ms(errors: u32, longest_ms: u64) -> u64 {
 /// the ISR, so this is well within the lag time.
 fn probe_interval_ms(env: &ReplicaManagerContext) -> u64 {
     let within_lag_time = (env.config.replica_lag_time_max_ms / 2).min(PROBE_INTERVAL_MS_MAX);
-    within_lag_time.max(env.config.replica_fetch_wait_max_ms * 2).max(1)
+    within_lag_time.max(env.fetch_wait_max_ms() * 2)
 }
 
 /// Sends an empty fetch that the leader refuses at once. If that response arrives first, the

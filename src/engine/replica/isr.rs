@@ -163,10 +163,8 @@ impl ReplicaManager {
                 // The proposal has certainly failed, so the high watermark no longer waits for the
                 // replicas that were to join.
                 leader.pending_isr = None;
-                self.timers.set(
-                    cx.now.plus_millis(env.config.replica_fetch_backoff_ms),
-                    ReplicaManagerTimer::Isr(id),
-                );
+                self.timers
+                    .set(cx.now.plus_millis(env.fetch_backoff_ms()), ReplicaManagerTimer::Isr(id));
                 self.raise_high_watermark(cx, env, id);
             }
             // Fenced, outdated, unknown: newer metadata will arrive. It is safe to ask again: the
@@ -312,7 +310,7 @@ impl ReplicaManager {
         if !self.isr_changes.is_backing_off {
             self.isr_changes.is_backing_off = true;
             self.timers.set(
-                cx.now.plus_millis(env.config.replica_fetch_backoff_ms),
+                cx.now.plus_millis(env.fetch_backoff_ms()),
                 ReplicaManagerTimer::AlterPartition,
             );
         }

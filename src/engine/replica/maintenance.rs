@@ -8,6 +8,7 @@
 use super::partition::{LogCleanupDeadlines, Replica, RetentionDeadline};
 use super::timers::ReplicaManagerTimer;
 use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaManager, ReplicaManagerContext};
+use crate::controller::configs::producer_id_expiration_ms;
 use crate::io::{Ctx, LogReadError};
 use crate::log::CleaningPriority;
 use kafkarium_base::time::{Instant, WallTime};
@@ -254,9 +255,10 @@ impl ReplicaManager {
             .set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
         self.reschedule_log_maintenance(cx);
 
+        let expiration_ms = producer_id_expiration_ms(env.image, env.config, env.broker);
         for id in self.maintenance.with_producers.clone() {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
-            replica.log.expire_producers(cx.wall, env.config.producer_id_expiration_ms);
+            replica.log.expire_producers(cx.wall, expiration_ms);
             replica.guards.remove_idle();
             self.mark_for_maintenance(id);
         }

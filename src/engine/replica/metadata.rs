@@ -111,6 +111,9 @@ impl ReplicaManager {
         self.begin_step(cx, env);
         // Metadata that became current in this step was applied completely.
         if was_current {
+            if delta.is_snapshot || !delta.configs.is_empty() {
+                self.reconfigure_cleaner(env);
+            }
             if delta.is_snapshot {
                 self.apply_full_image(cx, env);
             } else {

@@ -60,7 +60,7 @@ use leader::IsrCheckContext;
 use partition::Replica;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use timers::{ReplicaManagerTimer, ReplicaTimerQueue};
+use timers::{ReplicaManagerTimer, ReplicaTimerQueue, nonzero_interval_ms};
 
 /// An unknown leader epoch. A request with it is not fenced (KIP-320).
 const NO_LEADER_EPOCH: i32 = -1;
@@ -85,6 +85,18 @@ pub struct ReplicaManagerContext<'a> {
     pub controller: Option<BrokerId>,
     /// Whether it is fenced.
     pub is_fenced: bool,
+}
+
+impl ReplicaManagerContext<'_> {
+    /// The pause after a failed request: `replica.fetch.backoff.ms`, but never 0.
+    fn fetch_backoff_ms(&self) -> u64 {
+        nonzero_interval_ms(self.config.replica_fetch_backoff_ms)
+    }
+
+    /// How long a leader may hold an idle fetch: `replica.fetch.wait.max.ms`, but never 0.
+    fn fetch_wait_max_ms(&self) -> u64 {
+        nonzero_interval_ms(self.config.replica_fetch_wait_max_ms)
+    }
 }
 
 /// A step that wrote to a replica's log.
@@ -361,6 +373,7 @@ impl ReplicaManager {
             if registered_epoch == env.broker_epoch {
                 self.is_metadata_current = true;
                 self.start_maintenance_timers(cx.now, env.config);
+                self.back_off_cleaner(cx.now, env);
                 self.apply_full_image(cx, env);
                 self.resume_moves(cx);
             }
@@ -373,7 +386,6 @@ impl ReplicaManager {
         for (delay_ms, timer) in [
             (first_retention_ms, ReplicaManagerTimer::Retention),
             (config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
-            (config.cleaner_backoff_ms, ReplicaManagerTimer::Cleaner),
             (PRODUCER_CHECK_INTERVAL_MS, ReplicaManagerTimer::Producers),
             (maintenance::LOG_CHECKPOINT_INTERVAL_MS, ReplicaManagerTimer::LogCheckpoints),
         ] {

@@ -5,6 +5,15 @@ use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeSet;
 
+/// What an interval that is set to 0 lasts, in milliseconds.
+const ZERO_INTERVAL_MS: u64 = 10;
+
+/// The length of an interval that can be set to 0. With 0 itself, its timer would be due again at
+/// the instant at which it has fired, and the broker would do nothing else.
+pub(super) fn nonzero_interval_ms(interval_ms: u64) -> u64 {
+    if interval_ms == 0 { ZERO_INTERVAL_MS } else { interval_ms }
+}
+
 /// A timer of the replica manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ReplicaManagerTimer {

@@ -12,7 +12,7 @@ use super::partition::{Replica, VerificationStateEntry};
 use super::{
     NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id,
 };
-use crate::controller::record::ConfigResource;
+use crate::controller::configs::broker_config_value;
 use crate::txn::metadata::TopicPartition;
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -43,10 +43,8 @@ pub(crate) type TxnVerificationResults =
 
 /// Whether leaders verify (`transaction.partition.verification.enable`).
 pub(crate) fn is_enabled(env: &ReplicaManagerContext) -> bool {
-    let dynamic =
-        env.image.config_override(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
-    let setting = dynamic.or_else(|| env.config.properties.get(ENABLE_CONFIG).cloned());
-    setting.is_none_or(|value| !value.eq_ignore_ascii_case("false"))
+    let setting = broker_config_value(env.image, env.config, env.broker, ENABLE_CONFIG);
+    setting.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))
 }
 
 impl Replica {

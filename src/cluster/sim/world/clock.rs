@@ -38,7 +38,8 @@ impl DriftingClock {
         saturating_instant(i128::from(self.local_since.0) + local_elapsed)
     }
 
-    /// The first moment of the simulation at which it shows at least this.
+    /// The first moment of the simulation at which it shows at least this; [`Instant::NEVER`] if
+    /// there is none.
     pub(crate) fn to_sim_time(self, local: Instant) -> Instant {
         let local_elapsed = i128::from(local.0) - i128::from(self.local_since.0);
         let pace = MILLION + i128::from(self.drift_ppm);
@@ -46,7 +47,7 @@ impl DriftingClock {
 
         // Rounding is off by two at most.
         let mut at = saturating_instant(i128::from(self.since.0) + passed - 2);
-        while self.local_time(at) < local {
+        while self.local_time(at) < local && at < Instant::NEVER {
             at = Instant(at.0 + 1);
         }
         at
@@ -103,6 +104,13 @@ pub fn wall_time(now: Instant) -> WallTime {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_slow_clock_never_shows_a_time_at_the_end_of_its_range() {
+        let mut clock = DriftingClock::default();
+        clock.set_drift(Instant::ZERO, -30_000);
+        assert_eq!(clock.to_sim_time(Instant(u64::MAX - 1)), Instant::NEVER);
+    }
 
     #[test]
     fn a_clock_without_drift_is_the_worlds() {
