@@ -123,7 +123,7 @@ impl Broker {
             quorum,
             controller: None,
             lifecycle: BrokerLifecycle::recover(&mut cx, config.is_dedicated_controller, &losses),
-            replicas: ReplicaManager::recover(&mut cx, &config.cluster, losses)?,
+            replicas: ReplicaManager::recover(&mut cx, losses)?,
             producer_ids: ProducerIdManager::default(),
             groups: GroupCoordinators::default(),
             txns: TransactionCoordinators::default(),
@@ -376,6 +376,7 @@ impl Broker {
         ]
         .into_iter()
         .fold(None, Wake::earlier)
+        .filter(|wake| wake.at < Instant::NEVER)
     }
 
     /// A snapshot of the broker's state.

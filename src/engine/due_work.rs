@@ -83,7 +83,7 @@ impl Broker {
     /// All work that is due and possible at these times of its clocks.
     pub fn find_due_work(&self, now: Instant, wall: WallTime) -> Vec<DueWork> {
         let config = &self.config.cluster;
-        let mut found = self.replicas.find_due_work(&self.image, config, now, wall);
+        let mut found = self.replicas.find_due_work(&self.image, &self.config, now, wall);
 
         // A coordinator cannot write while its partition has too few replicas in sync.
         let mut add = |partition: PartitionId, kind: DueWorkKind, interval_ms: u64| {

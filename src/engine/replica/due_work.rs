@@ -4,6 +4,8 @@
 use super::ReplicaManager;
 use super::leader::IsrCheckContext;
 use super::partition::Replica;
+use crate::config::BrokerConfig;
+use crate::controller::configs::{cleaner_backoff_ms, producer_id_expiration_ms};
 use crate::controller::image::MetadataImage;
 use crate::due_work::{DueWork, DueWorkKind, DueWorkLimit};
 use kafkarium_base::config::ClusterConfig;
@@ -15,7 +17,7 @@ impl ReplicaManager {
     pub(crate) fn find_due_work(
         &self,
         image: &MetadataImage,
-        config: &ClusterConfig,
+        broker: &BrokerConfig,
         now: Instant,
         wall: WallTime,
     ) -> Vec<DueWork> {
@@ -25,8 +27,9 @@ impl ReplicaManager {
             return found;
         }
 
+        let config = &broker.cluster;
         for (partition, replica) in self.replicas() {
-            let mut work = self.due_log_maintenance(partition, replica, config, wall);
+            let mut work = self.due_log_maintenance(partition, replica, image, broker, wall);
 
             // Kafka checks the ISRs twice in a lag time (`ReplicaManager.startup`).
             let isr_limit = DueWorkLimit::Interval(config.replica_lag_time_max_ms / 2);
@@ -57,9 +60,11 @@ impl ReplicaManager {
         &self,
         id: PartitionId,
         replica: &Replica,
-        config: &ClusterConfig,
+        image: &MetadataImage,
+        broker: &BrokerConfig,
         wall: WallTime,
     ) -> Vec<(DueWorkKind, DueWorkLimit)> {
+        let config = &broker.cluster;
         let log = &replica.log;
         let mut work = Vec::new();
 
@@ -83,12 +88,12 @@ impl ReplicaManager {
             && log.cleaning_priority(wall, replica.high_watermark, &replica.config).is_some()
         {
             let kind = DueWorkKind::Compaction { first_dirty: log.first_dirty_offset() };
-            work.push((kind, DueWorkLimit::Interval(config.cleaner_backoff_ms)));
+            let interval_ms = cleaner_backoff_ms(image, config, broker.broker);
+            work.push((kind, DueWorkLimit::Interval(interval_ms)));
         }
 
-        if let Some(producer_id) =
-            log.first_expired_producer(wall, config.producer_id_expiration_ms)
-        {
+        let expiration_ms = producer_id_expiration_ms(image, config, broker.broker);
+        if let Some(producer_id) = log.first_expired_producer(wall, expiration_ms) {
             let limit = DueWorkLimit::Interval(config.producer_id_expiration_check_interval_ms);
             work.push((DueWorkKind::ProducerExpiry { producer_id }, limit));
         }

@@ -8,6 +8,7 @@
 use super::partition::{LogCleanupDeadlines, Replica, RetentionDeadline};
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
+use crate::controller::configs::producer_id_expiration_ms;
 use crate::io::{Ctx, LogReadError};
 use crate::log::CleaningPriority;
 use kafkarium_base::time::{Instant, WallTime};
@@ -248,15 +249,25 @@ impl ReplicaManager {
         }
     }
 
+    /// Completes the recovery of all logs, before any of them has a role. It waits for the
+    /// metadata, which may have a longer `producer.id.expiration.ms` than the static configuration.
+    pub(super) fn complete_log_recovery(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
+        let expiration_ms = producer_id_expiration_ms(env.image, env.config, env.broker);
+        for (_, replica) in self.partitions.iter_mut() {
+            replica.log.complete_recovery(cx, expiration_ms);
+        }
+    }
+
     /// Removes producers that were inactive for `producer.id.expiration.ms`.
     pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         let interval_ms = env.config.producer_id_expiration_check_interval_ms;
         self.timers.set(cx.now.plus_millis(interval_ms), ReplicaManagerTimer::Producers);
         self.reschedule_log_maintenance(cx);
 
+        let expiration_ms = producer_id_expiration_ms(env.image, env.config, env.broker);
         for id in self.maintenance.with_producers.clone() {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
-            replica.log.expire_producers(cx, env.config.producer_id_expiration_ms);
+            replica.log.expire_producers(cx, expiration_ms);
             replica.guards.remove_idle();
             self.mark_for_maintenance(id);
         }

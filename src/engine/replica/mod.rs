@@ -61,7 +61,7 @@ use leader::IsrCheckContext;
 use partition::Replica;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use timers::{ReplicaManagerTimer, ReplicaTimerQueue};
+use timers::{ReplicaManagerTimer, ReplicaTimerQueue, nonzero_interval_ms};
 
 /// An unknown leader epoch. A request with it is not fenced (KIP-320).
 const NO_LEADER_EPOCH: i32 = -1;
@@ -83,6 +83,18 @@ pub struct ReplicaManagerContext<'a> {
     pub controller: Option<BrokerId>,
     /// Whether it is fenced.
     pub is_fenced: bool,
+}
+
+impl ReplicaManagerContext<'_> {
+    /// The pause after a failed request: `replica.fetch.backoff.ms`, but never 0.
+    fn fetch_backoff_ms(&self) -> u64 {
+        nonzero_interval_ms(self.config.replica_fetch_backoff_ms)
+    }
+
+    /// How long a leader may hold an idle fetch: `replica.fetch.wait.max.ms`, but never 0.
+    fn fetch_wait_max_ms(&self) -> u64 {
+        nonzero_interval_ms(self.config.replica_fetch_wait_max_ms)
+    }
 }
 
 /// A step that wrote to a replica's log.
@@ -151,11 +163,7 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// If the store cannot be read. A damaged log is no error.
-    pub fn recover(
-        cx: &mut Ctx,
-        cluster: &ClusterConfig,
-        losses: StoreDataLoss,
-    ) -> Result<ReplicaManager, LogReadError> {
+    pub fn recover(cx: &mut Ctx, losses: StoreDataLoss) -> Result<ReplicaManager, LogReadError> {
         let dirs = log_dirs::LogDirAllocator::recover(cx.log_reader());
         let damages = damaged::DamagedReplicaTracker::from_losses(cx, losses);
         let checkpoint = checkpoint::HighWatermarkCheckpoint::recover(cx.log_reader());
@@ -177,8 +185,7 @@ impl ReplicaManager {
             let high_watermark = replicas.checkpoint.get(info.log).unwrap_or(info.start_offset);
             let id = info.partition;
             let topic = Arc::from(info.topic.as_str());
-            let mut log = replicas.damages.recover_log(cx, &info, &config)?;
-            log.complete_recovery(cx, cluster.producer_id_expiration_ms);
+            let log = replicas.damages.recover_log(cx, &info, &config)?;
             replicas
                 .partitions
                 .insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));
@@ -363,7 +370,9 @@ impl ReplicaManager {
                 env.image.brokers.get(&env.broker).map(|registered| registered.broker_epoch);
             if registered_epoch == env.broker_epoch {
                 self.is_metadata_current = true;
+                self.complete_log_recovery(cx, env);
                 self.start_maintenance_timers(cx.now, env.config);
+                self.back_off_cleaner(cx.now, env);
                 self.apply_full_image(cx, env);
                 self.resume_moves(cx);
             }
@@ -376,7 +385,6 @@ impl ReplicaManager {
         for (delay_ms, timer) in [
             (first_retention_ms, ReplicaManagerTimer::Retention),
             (config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
-            (config.cleaner_backoff_ms, ReplicaManagerTimer::Cleaner),
             (config.producer_id_expiration_check_interval_ms, ReplicaManagerTimer::Producers),
             (maintenance::LOG_CHECKPOINT_INTERVAL_MS, ReplicaManagerTimer::LogCheckpoints),
         ] {
