@@ -56,12 +56,33 @@ pub struct HealthSummary {
     pub unreadable: Option<UnreadableRecords>,
     pub unclean_election: Option<UncleanElection>,
     pub stale_leader: Option<StaleLeader>,
+    pub blocked_move: Option<BlockedMove>,
     /// The controller has decided on leaders, and the metadata does not have that yet.
     pub has_uncommitted_elections: bool,
     /// No broker answers clients. One that is stopped during its start has never done so.
     pub lacks_serving_broker: bool,
     /// There are no topics yet.
     pub no_topics: bool,
+}
+
+/// A reassignment whose new replica cannot fetch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BlockedMove {
+    pub name: PartitionName,
+    /// The broker of the new replica.
+    pub broker: BrokerId,
+    pub obstacle: MoveObstacle,
+}
+
+/// Why a new replica cannot fetch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MoveObstacle {
+    /// Its broker is down, or has not finished its start.
+    NotServing,
+    DiskFull,
+    NoLeader,
+    /// The link to this leader delivers nothing.
+    LinkDown(BrokerId),
 }
 
 /// An active controller whose records do not reach a majority of the voters.

@@ -83,10 +83,10 @@ pub use groups::{
     shorten_member_ids,
 };
 pub use health::{
-    BrokerCatchUpView, CommitBeyondLogEnd, CommitStall, DiskRecordLossView, FailoverSteps,
-    GroupsWithoutCoordinator, HealthSummary, LONG_TRANSACTION_MS, LeaderCandidates,
-    LongTransaction, LostRecords, OutageSummary, SilentBroker, StaleLeader, ThrottledClient,
-    UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
+    BlockedMove, BrokerCatchUpView, CommitBeyondLogEnd, CommitStall, DiskRecordLossView,
+    FailoverSteps, GroupsWithoutCoordinator, HealthSummary, LONG_TRANSACTION_MS, LeaderCandidates,
+    LongTransaction, LostRecords, MoveObstacle, OutageSummary, SilentBroker, StaleLeader,
+    ThrottledClient, UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 pub use kafkarium_client::sasl::NewScramCredential;
 pub use kafkarium_command::time::LocalTimeZone;
@@ -99,7 +99,7 @@ pub use messages::{
     NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
     short_client_id,
 };
-pub use own_clients::OwnClient;
+pub use own_clients::{OwnClient, is_own_client_id};
 pub use partition_detail::{
     FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, PartitionWriteState,
     ProducerDetailView, ReplicaLogView, TruncationStage, TruncationView, epoch_at,

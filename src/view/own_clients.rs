@@ -45,3 +45,8 @@ impl OwnClient {
         OwnClient { name: name.into(), group: Some(group.into()), ..OwnClient::default() }
     }
 }
+
+/// Whether a `client.id` is that of a command of this program, or of one of its loads.
+pub fn is_own_client_id(id: &str) -> bool {
+    id == "kafkarium" || id.starts_with("kafkarium-")
+}

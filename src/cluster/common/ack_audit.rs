@@ -19,10 +19,12 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_view::LedgerView;
 use kafkarium_view::cluster_api::{LostOffsetRange, TopicLedger};
+use kafkarium_view::ledger::OwnLosses;
 use kafkarium_view::ledger::{AckedRecordLoss, LedgerReport};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{ControlFlow, Range};
@@ -42,11 +44,37 @@ struct BatchOffsetsAndChecksum {
     last_delta: u32,
     crc: u32,
     leader_epoch: i32,
+    /// The `acks` of its producer, once it is acknowledged, if that is one of this program.
+    own_acks: Option<Acks>,
+}
+
+/// Who gets the acknowledgement of a batch.
+#[derive(Debug, Clone, Copy)]
+pub struct AuditedProducer {
+    acks: Acks,
+    is_own: bool,
+}
+
+impl AuditedProducer {
+    /// The sender of a request. `is_own`: it is a client of this program.
+    pub fn of_request(request: &Request, is_own: bool) -> AuditedProducer {
+        let has_acks_1 = matches!(request, Request::Produce(produce) if produce.acks == 1);
+        AuditedProducer { acks: if has_acks_1 { Acks::Leader } else { Acks::All }, is_own }
+    }
 }
 
 impl BatchOffsetsAndChecksum {
     fn record_count(self) -> u64 {
         u64::from(self.last_delta) + 1
+    }
+
+    /// Counts its records as lost, if its producer is one of this program.
+    fn add_to(self, losses: &mut OwnLosses) {
+        match self.own_acks {
+            Some(Acks::Leader) => losses.acks_1 += self.record_count(),
+            Some(Acks::All) => losses.acks_all += self.record_count(),
+            Some(Acks::None) | None => {}
+        }
     }
 
     fn last_offset(self) -> i64 {
@@ -92,6 +120,7 @@ impl AckAuditPendingBatches {
             last_delta: u32::try_from(last - first).unwrap_or(0),
             crc: *crc,
             leader_epoch: *leader_epoch,
+            own_acks: None,
         });
     }
 
@@ -109,8 +138,11 @@ impl AckAuditPendingBatches {
         audit: &mut AckAudit,
         (broker, store): (&Broker, &dyn LogReader),
         response: &ProduceResponse,
-        acks: Acks,
+        AuditedProducer { acks, is_own }: AuditedProducer,
     ) {
+        let with_producer =
+            |batch| BatchOffsetsAndChecksum { own_acks: is_own.then_some(acks), ..batch };
+
         for topic in &response.responses {
             // Newer versions of Produce name a topic by its id only.
             let by_id = Some(topic.topic_id).filter(|id| !id.is_nil()).map(TopicId);
@@ -124,9 +156,10 @@ impl AckAuditPendingBatches {
                 }
 
                 let id = PartitionId::new(topic_id, partition.index);
-                let pending = self.remove(id, partition.base_offset);
+                let pending = self.remove(id, partition.base_offset).map(with_producer);
                 let retried = || {
                     batch_at(broker, store, id, partition.base_offset)
+                        .map(with_producer)
                         .filter(|batch| !audit.was_batch_acked(id, *batch))
                 };
                 if let Some(fingerprint) = pending.or_else(retried) {
@@ -141,6 +174,7 @@ impl AckAuditPendingBatches {
 #[derive(Debug, Clone, Copy)]
 struct EvictedLoss {
     records: u64,
+    own: OwnLosses,
     first_batch: BatchOffsetsAndChecksum,
 }
 
@@ -164,6 +198,8 @@ struct PartitionAckAudit {
     epoch: i32,
     /// A producer has written to it with acks=1.
     has_leader_acks: bool,
+    /// A producer of this program has written to it.
+    has_own_producer: bool,
     /// The end of the leader's metadata at the first acknowledgement. If metadata this new lacks
     /// the partition, it was deleted.
     metadata_offset: i64,
@@ -339,6 +375,7 @@ impl AckAudit {
         };
         let audit = self.partitions.entry(id).or_insert_with(new);
         audit.has_leader_acks |= acks == Acks::Leader;
+        audit.has_own_producer |= fingerprint.own_acks.is_some();
         audit.acked += fingerprint.record_count();
         audit.unchecked.push_back(fingerprint);
 
@@ -390,10 +427,13 @@ impl AckAudit {
             let count = excess.min(audit.missing.len());
             excess -= count;
             for batch in audit.missing.drain(..count) {
-                let loss = audit
-                    .evicted_loss
-                    .get_or_insert(EvictedLoss { records: 0, first_batch: batch });
+                let loss = audit.evicted_loss.get_or_insert(EvictedLoss {
+                    records: 0,
+                    own: OwnLosses::default(),
+                    first_batch: batch,
+                });
                 loss.records += batch.record_count();
+                batch.add_to(&mut loss.own);
                 loss.first_batch = loss.first_batch.min(batch);
             }
         }
@@ -473,6 +513,23 @@ impl AckAudit {
         topics.into_values().collect()
     }
 
+    /// The losses of this program's producers. `None` if they have no acknowledged record, or if
+    /// none is lost and one of their leaders has not answered.
+    fn own_losses(&self, pass: &AckAuditPass) -> Option<OwnLosses> {
+        let mut losses = None;
+        let mut is_complete = true;
+        for (id, audit) in self.partitions.iter().filter(|(_, audit)| audit.has_own_producer) {
+            let losses: &mut OwnLosses = losses.get_or_insert_default();
+            audit.missing.iter().for_each(|batch| batch.add_to(losses));
+            if let Some(evicted) = audit.evicted_loss {
+                losses.acks_1 += evicted.own.acks_1;
+                losses.acks_all += evicted.own.acks_all;
+            }
+            is_complete &= pass.responded.contains(id);
+        }
+        losses.filter(|losses| is_complete || *losses != OwnLosses::default())
+    }
+
     /// The losses that a pass has found. `None` if nothing was acknowledged, or if it has found
     /// none and a leader has not answered.
     pub fn losses(&self, pass: &AckAuditPass, image: &MetadataImage) -> Option<LedgerReport> {
@@ -506,6 +563,7 @@ impl AckAudit {
             lost_by_topic: with_losses.map(|topic| (topic.topic.clone(), topic.lost)).collect(),
             counts: LedgerView { lost: count, ..LedgerView::default() },
             lost,
+            own_losses: self.own_losses(pass),
             ..LedgerReport::default()
         };
 
@@ -530,6 +588,7 @@ fn batch_at(
             last_delta: u32::try_from(header.last_offset_delta).unwrap_or(0),
             crc: header.crc,
             leader_epoch: header.leader_epoch,
+            own_acks: None,
         });
         ControlFlow::Break(())
     };
@@ -634,7 +693,7 @@ mod tests {
     const TRACKED_MAX: usize = 1_024;
 
     fn fingerprint(base_offset: i64, crc: u32) -> BatchOffsetsAndChecksum {
-        BatchOffsetsAndChecksum { base_offset, last_delta: 9, crc, leader_epoch: 0 }
+        BatchOffsetsAndChecksum { base_offset, last_delta: 9, crc, leader_epoch: 0, own_acks: None }
     }
 
     fn batch_header(base_offset: i64, crc: u32) -> BatchHeader {

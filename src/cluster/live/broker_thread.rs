@@ -22,7 +22,7 @@ use crate::wire_capture::{CapturedRequest, CapturedResponse};
 use kafka_protocol::messages::DescribeLogDirsResponse;
 use kafkarium_base::prng::Prng;
 use kafkarium_cluster::ack_audit::AckAuditPendingBatches;
-use kafkarium_command::Acks;
+use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::injection::InjectedError;
@@ -39,6 +39,7 @@ use kafkarium_storage::{
     BrokerStore, CrashKind, MemoryStore, StorageThreadEvent, StoreError, StoreEventCallback,
     StoreOptions, files, panic_message,
 };
+use kafkarium_view::is_own_client_id;
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
@@ -267,7 +268,7 @@ struct BrokerQueuedRequest {
 struct InFlightRequest {
     connection: Arc<ClientConnection>,
     /// What the response guarantees, for the audit. It has a meaning only for a Produce request.
-    acks: Acks,
+    producer: AuditedProducer,
 }
 
 /// A running broker, with its store and its clients' requests.
@@ -607,12 +608,10 @@ impl BrokerThread {
                 now,
             );
         }
-        let acks = if matches!(request, Request::Produce(produce) if produce.acks == 1) {
-            Acks::Leader
-        } else {
-            Acks::All
-        };
-        self.in_flight.insert(*token, InFlightRequest { connection: Arc::clone(connection), acks });
+        let is_own = header.client_id.as_deref().is_some_and(is_own_client_id);
+        let producer = AuditedProducer::of_request(request, is_own);
+        self.in_flight
+            .insert(*token, InFlightRequest { connection: Arc::clone(connection), producer });
 
         // A Produce request does not overtake blocked ones, which would reorder a producer's
         // batches.
@@ -818,7 +817,7 @@ impl BrokerThread {
 
     /// Sends a response, unless its connection has closed, or a fault or the interceptor drops it.
     fn respond(&mut self, token: RequestToken, response: &Response) {
-        let Some(InFlightRequest { connection, acks }) = self.in_flight.remove(&token) else {
+        let Some(InFlightRequest { connection, producer }) = self.in_flight.remove(&token) else {
             return;
         };
 
@@ -850,7 +849,7 @@ impl BrokerThread {
                 &mut self.host.ack_audit.lock(),
                 (broker, store),
                 produced,
-                acks,
+                producer,
             );
         }
         if matches!(response, Response::SaslAuthenticate(_))

@@ -235,9 +235,10 @@ impl ClusterCommandHost for LiveCluster {
                 return of
                     .evaluate(Some(self.inner.host.lock_request_counts().sum(&of.client, of.api)));
             }
-            ClusterPredicate::ClusterMetric { count: ClusterMetric::Lost, .. } => {
-                self.audit_records()
-            }
+            ClusterPredicate::ClusterMetric {
+                count: ClusterMetric::Lost | ClusterMetric::LostWithAcks(_),
+                ..
+            } => self.audit_records(),
             _ => {}
         }
         self.query_state(&required_report_scope(predicate), |cluster| predicate.explain_on(cluster))

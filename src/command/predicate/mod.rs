@@ -447,6 +447,11 @@ pub trait ClusterPredicateValueSource {
         on: Option<BrokerId>,
     ) -> Option<i64>;
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64>;
+    /// What keeps this cluster from counting lost records, other than a lack of records.
+    fn why_losses_are_unknown(&self) -> Option<&'static str> {
+        None
+    }
+
     /// The leader that the metadata names, also if it does not answer.
     fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
         self.leader(partition).flatten()
@@ -770,16 +775,37 @@ impl ClusterPredicate {
 
 impl ClusterPredicate {
     /// Like [`ClusterPredicate::evaluate_on`], but a false condition on a number of partitions also
-    /// names them.
+    /// names them, and an unknown number of lost records has its reason.
     pub fn explain_on(&self, source: &dyn ClusterPredicateValueSource) -> PredicateResult {
         let mut result = self.evaluate_on(source);
         if !result.holds
             && let ClusterPredicate::ClusterMetric { count, .. } = self
         {
             result.observed += &describe_counted_partitions(source.counted_partitions(*count));
+            if source.cluster_metric(*count).is_none()
+                && let Some(reason) = why_loss_is_unknown(*count)
+            {
+                result.observed +=
+                    &format!(": {}", source.why_losses_are_unknown().unwrap_or(reason));
+            }
         }
         result
     }
+}
+
+/// Why a cluster that counts lost records has no such number; `None` for other metrics.
+fn why_loss_is_unknown(metric: ClusterMetric) -> Option<&'static str> {
+    Some(match metric {
+        ClusterMetric::Lost => "no record is acknowledged yet, or a leader does not answer",
+        ClusterMetric::LostWithAcks(Acks::None) => {
+            "only `produce --rate` counts those with acks=0, and none has run"
+        }
+        ClusterMetric::LostWithAcks(_) => {
+            "no record of this program's own producers is acknowledged yet, or a leader does not \
+             answer"
+        }
+        _ => return None,
+    })
 }
 
 /// ` (orders-0, orders-1, and 50 of internal topics, which count too)`; empty without partitions.

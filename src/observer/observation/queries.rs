@@ -25,6 +25,7 @@ use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::FaultId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::ledger::lost_with_acks;
 use kafkarium_view::{
     BrokerState, ClusterTime, GroupState, PartitionSeverity, PredictedCommandEffect, TopicSummary,
 };
@@ -168,12 +169,22 @@ impl ClusterPredicateValueSource for Observer {
             }
             ClusterMetric::Acked => counts()?.acked,
             ClusterMetric::Readable => counts()?.readable,
-            ClusterMetric::Lost if has_gap => return None,
+            ClusterMetric::Lost | ClusterMetric::LostWithAcks(_) if has_gap => return None,
             ClusterMetric::Lost => self.ledger.loss_report()?.counts.lost,
-            ClusterMetric::LostWithAcks(acks) => report?.lost_with(acks),
+            ClusterMetric::LostWithAcks(acks) => lost_with_acks(acks, report, self.ledger.audit())?,
             ClusterMetric::Duplicated => counts()?.duplicated,
             ClusterMetric::Reordered => counts()?.reordered,
         })
+    }
+
+    fn why_losses_are_unknown(&self) -> Option<&'static str> {
+        if self.rules.unknown_since_ms().is_some() {
+            Some("some events of the brokers were dropped")
+        } else if self.host.is_attached() {
+            Some("an attached cluster counts only those of `produce --rate`, and none has run")
+        } else {
+            None
+        }
     }
 
     fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {

@@ -86,6 +86,29 @@ pub struct AckedRecordLoss {
 /// A number of records for each partition. Reports share it with their ledger.
 pub type RecordsByPartition = Arc<BTreeMap<TopicPartition, u64>>;
 
+/// The acknowledged records of this program's producers that the leaders lack, by their `acks`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct OwnLosses {
+    pub acks_1: u64,
+    pub acks_all: u64,
+}
+
+/// The lost records of this program's producers with an `acks`, by the ledger or by the audit of
+/// the brokers, whichever has found more. `None` if neither has a count.
+pub fn lost_with_acks(
+    acks: Acks,
+    ledger: Option<&LedgerReport>,
+    audit: Option<&LedgerReport>,
+) -> Option<u64> {
+    let audited = audit.and_then(|audit| audit.own_losses).and_then(|losses| match acks {
+        // No broker acknowledges these records.
+        Acks::None => None,
+        Acks::Leader => Some(losses.acks_1),
+        Acks::All => Some(losses.acks_all),
+    });
+    ledger.map(|ledger| ledger.lost_with(acks)).max(audited)
+}
+
 /// The counts of the ledger, and the losses.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct LedgerReport {
@@ -95,6 +118,9 @@ pub struct LedgerReport {
     /// How many of the lost records had `acks=1`.
     #[serde(default)]
     pub lost_with_acks_1: u64,
+    /// Only in the report of the audit, which also counts the losses of other producers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_losses: Option<OwnLosses>,
     /// The lost records of each topic that has some. Earlier recordings lack them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub lost_by_topic: BTreeMap<String, u64>,
@@ -109,7 +135,7 @@ pub struct LedgerReport {
 impl LedgerReport {
     /// The lost records of the producers with an `acks`. With `acks=0` these are all that are not
     /// found so far.
-    pub fn lost_with(&self, acks: Acks) -> u64 {
+    fn lost_with(&self, acks: Acks) -> u64 {
         match acks {
             Acks::None => self.counts.unacked_sent.saturating_sub(self.counts.unacked_found),
             Acks::Leader => self.lost_with_acks_1,
@@ -149,6 +175,7 @@ impl LedgerReport {
             lost_by_topic: self.lost_by_topic,
             reprocessed: self.reprocessed,
             lost: self.lost.or(other.lost),
+            own_losses: None,
             lost_with_acks_1: self.lost_with_acks_1 + other.lost_with_acks_1,
             readable_in: self.readable_in,
         }
@@ -504,6 +531,7 @@ impl Ledger {
                 .map(|(topic, count)| (topic.to_owned(), count))
                 .collect(),
             lost: self.first_loss(),
+            own_losses: None,
             lost_with_acks_1,
             readable_in: Arc::clone(&self.readable_in),
             reprocessed: Arc::clone(self.processed.reprocessed()),

@@ -1,5 +1,6 @@
 //! The command line with many spellings, encodings and scripts, and commands that wait.
 
+mod claims;
 mod completion;
 #[cfg(target_os = "linux")]
 mod export_line;

@@ -5,10 +5,10 @@
 //! Not here: the audit itself (`cluster/common/ack_audit.rs`).
 
 use super::{SimProcessState, World};
+use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_cluster::ack_audit::{
     AckAudit, AckAuditPass, AckAuditPendingBatches, is_leader_change,
 };
-use kafkarium_command::Acks;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
@@ -54,7 +54,12 @@ impl World {
         }
     }
 
-    pub(super) fn audit_response(&mut self, id: BrokerId, response: &Response, acks: Acks) {
+    pub(super) fn audit_response(
+        &mut self,
+        id: BrokerId,
+        response: &Response,
+        producer: AuditedProducer,
+    ) {
         let Response::Produce(response) = response else { return };
         let newest_offset = self.newest_image().map_or(0, |image| image.end_offset);
         let node = &self.nodes[&id];
@@ -63,7 +68,7 @@ impl World {
             &mut state.audit,
             (broker, &node.disk),
             response,
-            acks,
+            producer,
         );
         // A broker with old metadata may no longer be the leader.
         state.is_due |=

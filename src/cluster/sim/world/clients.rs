@@ -17,7 +17,7 @@ use kafkarium_base::time::Instant;
 use kafkarium_client::{
     ClientRequestError, ClientRequestResult, OutgoingClientRequest, max_request_version,
 };
-use kafkarium_command::Acks;
+use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_command::client_faults::matches_id;
 use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::{Input, RequestToken};
@@ -243,11 +243,8 @@ impl World {
             self.count_request(broker, (connection, token), &header, &request);
         }
 
-        let acks = if matches!(&request, Request::Produce(produce) if produce.acks == 1) {
-            Acks::Leader
-        } else {
-            Acks::All
-        };
+        // Every simulated client is one of this program.
+        let producer = AuditedProducer::of_request(&request, true);
         self.pending_requests.insert(
             token,
             SimUnansweredRequest {
@@ -256,7 +253,7 @@ impl World {
                 attempt,
                 broker,
                 header: header.clone(),
-                acks,
+                producer,
             },
         );
 
@@ -280,7 +277,8 @@ impl World {
     /// apply to requests from outside.
     pub(super) fn send_response(&mut self, token: RequestToken, response: Response) {
         let Some(pending) = self.pending_requests.remove(&token) else { return };
-        let SimUnansweredRequest { client, connection, attempt, broker, header, acks } = pending;
+        let SimUnansweredRequest { client, connection, attempt, broker, header, producer } =
+            pending;
         self.count_response(broker, (connection, token), Some(&response));
         let key =
             self.record_response_sent((client, connection, attempt), broker, &header, &response);
@@ -294,7 +292,7 @@ impl World {
             return;
         }
 
-        self.audit_response(broker, &response, acks);
+        self.audit_response(broker, &response, producer);
         let response =
             if self.uses_codec { response_round_trip(&header, &response) } else { response };
 

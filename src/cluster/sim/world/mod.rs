@@ -32,7 +32,7 @@ use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
-use kafkarium_command::Acks;
+use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::committed_events::CommittedEventFilter;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -121,7 +121,7 @@ struct SimUnansweredRequest {
     broker: BrokerId,
     header: RequestHeader,
     /// What a response to a Produce guarantees.
-    acks: Acks,
+    producer: AuditedProducer,
 }
 
 /// What a step led to, for the checkers.

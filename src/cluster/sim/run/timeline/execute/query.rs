@@ -28,6 +28,7 @@ use kafkarium_observer::observation::{ClusterTime, shares};
 use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::ledger::lost_with_acks;
 use kafkarium_view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
 use std::cell::LazyCell;
 use std::sync::Arc;
@@ -334,7 +335,7 @@ impl ClusterPredicateValueSource for World {
                     .max();
             }
             ClusterMetric::LostWithAcks(acks) => {
-                return Some(self.ledger_report()?.lost_with(acks));
+                return lost_with_acks(acks, self.ledger_report().as_ref(), self.audited_losses());
             }
             ClusterMetric::Duplicated => return Some(self.ledger_report()?.counts.duplicated),
             ClusterMetric::Reordered => return Some(self.ledger_report()?.counts.reordered),
