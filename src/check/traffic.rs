@@ -217,6 +217,8 @@ pub(crate) struct Traffic {
     pub trigger: Option<ServiceRequest>,
     pending: BTreeMap<RequestToken, PendingRequest>,
     held: BTreeSet<RequestToken>,
+    /// When each EndTxn arrived that was held and never executed, in milliseconds.
+    pub held_transaction_ends: BTreeMap<RequestToken, u64>,
     batch_bytes: usize,
     /// The first group that it has joined.
     pub group: Option<String>,
@@ -340,6 +342,7 @@ impl Traffic {
                 };
 
                 let writes = attempts.iter().map(|(index, _)| &self.writes[*index]);
+                let is_transactional = writes.clone().any(|write| write.is_transactional);
                 let partitions: Vec<_> = writes
                     .filter(|write| self.output_topics.contains(&write.topic))
                     .map(|write| {
@@ -348,7 +351,7 @@ impl Traffic {
                     .collect();
 
                 let acks = produce.acks;
-                let is_transactional = produce.transactional_id.is_some();
+
                 if partitions.is_empty() {
                     RequestKind::Other
                 } else {
@@ -412,7 +415,9 @@ impl Traffic {
                     is_idempotent: batch
                         .as_ref()
                         .is_some_and(|batch| batch.header.has_producer_id()),
-                    is_transactional: produce.transactional_id.is_some(),
+                    is_transactional: batch
+                        .as_ref()
+                        .is_some_and(|batch| batch.header.is_transactional()),
                     batch: if self.batch_bytes <= BATCH_BYTES_MAX { batch } else { None },
                     outcome: WriteOutcome::Held,
                 });
@@ -464,6 +469,7 @@ impl Traffic {
             }
         }
 
+        self.held_transaction_ends.remove(&token);
         if let Some(id) = transactional_id(request) {
             self.transactional_ids.insert(id.to_owned(), last);
             self.orphaned_ids.remove(id);
@@ -635,10 +641,25 @@ impl Traffic {
     }
 }
 
+/// The transactional id of a request that is part of a transaction. Some clients, such as brod,
+/// send an empty id with every Produce, so there the flag of a batch decides.
 fn transactional_id(request: &Request) -> Option<&str> {
+    let is_transactional = |records: &Bytes| {
+        Batch::parse_single(records).is_ok_and(|batch| batch.header.is_transactional())
+    };
+
     match request {
-        Request::Produce(request) => Some(request.transactional_id.as_ref()?),
-        Request::InitProducerId(request) => Some(request.transactional_id.as_ref()?),
+        Request::Produce(request) => {
+            let id = request.transactional_id.as_ref()?;
+            let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+            partitions
+                .filter_map(|data| data.records.as_ref())
+                .any(is_transactional)
+                .then_some(id.as_str())
+        }
+        Request::InitProducerId(request) => {
+            Some(request.transactional_id.as_ref()?.as_str()).filter(|id| !id.is_empty())
+        }
         Request::TxnOffsetCommit(request) => Some(&request.transactional_id),
         other => coordinated_transaction(other),
     }
@@ -716,6 +737,9 @@ impl RequestInterceptor for SharedTraffic {
         }
         if action == Action::Hold {
             traffic.held.insert(token);
+            if request.kind == RequestKind::EndTransaction {
+                traffic.held_transaction_ends.entry(token).or_insert(at_ms);
+            }
             return RequestAction::Hold;
         }
 
@@ -793,6 +817,21 @@ mod tests {
             request,
             image: &Default::default(),
         });
+    }
+
+    #[test]
+    fn a_transactional_id_without_a_transactional_batch_is_no_transaction() {
+        let batch =
+            records::BatchBuilder::new().with_keyless_record(0, b"v").build().expect("a batch");
+        let data = PartitionProduceData::default().with_records(Some(batch.to_bytes()));
+        let write = ProduceRequest::default()
+            .with_transactional_id(Some(Default::default()))
+            .with_topic_data(vec![TopicProduceData::default().with_partition_data(vec![data])]);
+
+        let shared = SharedTraffic::default();
+        send(&shared, 1, ApiKey::Produce, &Request::Produce(write));
+        let traffic = shared.lock();
+        assert!(!traffic.writes[0].is_transactional && !traffic.uses_transactions());
     }
 
     #[test]

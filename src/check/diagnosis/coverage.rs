@@ -98,8 +98,11 @@ fn requirements(evidence: &Evidence, record: &ScenarioRecord) -> Vec<Requirement
                 !traffic.output_topics.is_empty(),
                 "a write to a database cannot be held back, so an early commit would not show",
             );
+            // A transaction holds its output back for as long as its end is held.
+            let has_held_transaction = writes().any(|write| write.is_transactional)
+                && traffic.held_transaction_ends.values().any(|at_ms| times_ms.contains(at_ms));
             require(
-                has_write(Held) || traffic.uses_transactions(),
+                has_write(Held) || has_held_transaction,
                 "no output was held back at the kill: --writes names the topics",
             );
             require(

@@ -4,8 +4,9 @@ use super::*;
 use crate::input::OutputText;
 use crate::record::{Delivery, InputKind, Output};
 use crate::specification::Specification;
-use crate::traffic::Commit;
+use crate::traffic::{Commit, LastRequest};
 use kafkarium_client::metadata::TopicPartition;
+use kafkarium_engine::io::RequestToken;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::records::BatchBuilder;
@@ -125,6 +126,11 @@ fn evidence_after(scenario: Scenario, guarantee: Guarantee, history: &str) -> Ev
             }
             "plain commits" => traffic.has_plain_commits = true,
             "no commits" => traffic.commits.clear(),
+            "held end" => _ = traffic.held_transaction_ends.insert(RequestToken(at_ms), at_ms),
+            "transactional id" => {
+                let last = LastRequest { at_ms, connection: ConnectionId(0) };
+                traffic.transactional_ids.insert("billing".to_owned(), last);
+            }
             "leave" => traffic.leaves.push(at_ms),
             "join" => traffic.joins.push(at_ms),
             "kill" => interruption = Some(Interruption::Killed),
@@ -394,6 +400,12 @@ fn a_scenario_passes_only_if_its_situation_arose() {
         ),
         (Scenario::KillAfterCommit, "a held, kill, a ok, b ok, commit", Passed),
         (Scenario::KillAfterCommit, "no commits, a held, kill, a ok, b ok", NotChecked),
+        (Scenario::KillAfterCommit, "transactional id, a ok, kill, b ok, commit", NotChecked),
+        (
+            Scenario::KillAfterCommit,
+            "a ok txn lost, held end, kill, a ok txn, b ok txn, commit",
+            Passed,
+        ),
         (Scenario::KillBeforeCommit, "kill, a ok, b ok, commit", NotChecked),
         (Scenario::Zombie, "suspend, a ok, b ok, commit", NotChecked),
         // The order `b` waits in an open batch.
