@@ -6,6 +6,7 @@
 use super::Observer;
 use super::diagnosis::ClusterDiagnosisReport;
 use super::event_ring::EventRing;
+use super::partition::BrokerAvailability;
 use super::partition::ObservedPartition;
 use crate::observation::ObservedClusterInfo;
 use crate::observation::broker::ObservedBroker;
@@ -25,8 +26,10 @@ use crate::observation::rule_checks::RuleChecks;
 use kafkarium_command::Acks;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::ReplicaRole;
+use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::assessment::{Finding, RECENT_LOSS_MS, assess};
 use kafkarium_view::ledger::AckedRecordLoss;
+use kafkarium_view::{BlockedMove, MoveObstacle};
 use kafkarium_view::{
     BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, FailoverSteps, GroupLagDiagnosis,
     HealthSummary, LostRecords, Measured, OutageSummary, PartitionCount, PartitionName,
@@ -194,6 +197,37 @@ impl<'a> HealthReader<'a> {
         unhealthy.filter(is_replaced).filter(acts_as_leader).collect()
     }
 
+    /// The first reassignment whose new replica cannot fetch.
+    fn blocked_move(&self) -> Option<BlockedMove> {
+        if self.partitions.health_counts().moving == 0 {
+            return None;
+        }
+
+        self.partitions.iter().find_map(|partition| {
+            let state = &partition.state;
+            let mut copying = state.adding.iter().filter(|id| !state.isr.contains(id));
+            copying.find_map(|&broker| {
+                let obstacle = self.move_obstacle(partition, broker)?;
+                Some(BlockedMove { name: partition.name.clone(), broker, obstacle })
+            })
+        })
+    }
+
+    fn move_obstacle(&self, partition: &ObservedPartition, id: BrokerId) -> Option<MoveObstacle> {
+        let broker = self.brokers.get(id)?;
+        let Some(leader) = partition.counted.leader else { return Some(MoveObstacle::NoLeader) };
+
+        match broker.availability() {
+            BrokerAvailability::Up { .. } if broker.has_full_disk() => Some(MoveObstacle::DiskFull),
+            BrokerAvailability::Up { .. } => {
+                self.io.is_link_silent(leader, id).then_some(MoveObstacle::LinkDown(leader))
+            }
+            // It may be only this machine that does not reach it.
+            BrokerAvailability::OnlyListed => None,
+            _ => Some(MoveObstacle::NotServing),
+        }
+    }
+
     /// The recent outage that matters most: one that still lasts first, then that of a broker
     /// before a controller's, then the newest.
     fn last_outage(&self) -> Option<OutageSummary> {
@@ -290,6 +324,7 @@ impl<'a> HealthReader<'a> {
             unreadable: self.partitions.unreadable_records(),
             unclean_election: self.elections.worst_unclean(self.partitions, self.time.at_ms),
             stale_leader: self.stale_leader(),
+            blocked_move: self.blocked_move(),
             has_uncommitted_elections: !self.elections.uncommitted().is_empty(),
             lacks_serving_broker: !self.brokers.has_serving_broker(),
             no_topics: self.image.topics.is_empty(),

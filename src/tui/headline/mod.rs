@@ -263,7 +263,8 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         }
         Problem::UnreadableRecords(_) => sentences_headline("NOT READABLE", shown),
         Problem::UnderReplicated { .. } => partitions::under_replicated_headline(shown),
-        Problem::Reassigning(_) => partitions::reassignment_headline(view),
+        Problem::Reassigning { blocked: Some(_), .. } => sentences_headline("REASSIGNING", shown),
+        Problem::Reassigning { .. } => partitions::reassignment_headline(view),
 
         Problem::Diagnosed(one) => diagnosis::diagnosis_headline(shown, one),
         Problem::GroupLag(lagging) => diagnosis::group_lag_headline(lagging),

@@ -2,6 +2,7 @@
 //!
 //! Invariant: the names of problems, levels and remedies are an interface for programs.
 
+use crate::BlockedMove;
 use crate::{
     AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, ClusterProblemDiagnosis,
     CommitBeyondLogEnd, CommitStall, DiagnosisCause, DiskRecordLossView, ExplanationSubject,
@@ -89,8 +90,11 @@ pub enum Problem {
         example: Option<PartitionName>,
         count: PartitionCount,
     },
-    /// The number of partitions that are being reassigned.
-    Reassigning(u32),
+    /// `count` partitions are being reassigned.
+    Reassigning {
+        count: u32,
+        blocked: Option<BlockedMove>,
+    },
     /// A problem of a disk, a link or a client.
     Diagnosed(ClusterProblemDiagnosis),
     GroupLag(GroupLagDiagnosis),
@@ -208,7 +212,7 @@ impl Finding {
             Problem::CatchingUp(_) => "catching_up",
             Problem::Stalled { .. } => "stalled",
             Problem::UnderReplicated { .. } => "under_replicated",
-            Problem::Reassigning(_) => "reassigning",
+            Problem::Reassigning { .. } => "reassigning",
             Problem::Diagnosed(_) => "diagnosed",
             Problem::GroupLag(_) => "group_lag",
             Problem::GroupStuck(_) => "group_stuck",
@@ -265,7 +269,7 @@ impl Finding {
             | Problem::CatchingUp(_)
             | Problem::Stalled { .. }
             | Problem::UnderReplicated { .. }
-            | Problem::Reassigning(_)
+            | Problem::Reassigning { .. }
             | Problem::GroupStuck(_)
             | Problem::UnreadableRecords(_)
             | Problem::CommitBeyondLogEnd(_)

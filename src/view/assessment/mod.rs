@@ -151,7 +151,10 @@ fn partition_problems(view: &ClusterView, no_controller: Option<&Finding>) -> Ve
     );
     found.extend(under_replicated(view));
     if view.totals.moving > 0 && no_controller.is_none() {
-        found.push(Problem::Reassigning(view.totals.moving).into());
+        let blocked = health.blocked_move.clone();
+        let awaited = blocked.iter().map(|blocked| blocked.broker).collect();
+        let problem = Problem::Reassigning { count: view.totals.moving, blocked };
+        found.push(Finding::from(problem).awaiting(awaited));
     }
     found
 }

@@ -109,7 +109,7 @@ fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
         Problem::NotServing { .. } => (Harm::LessRedundancy, 2),
         Problem::CatchingUp(_) => (Harm::LessRedundancy, 3),
         Problem::DiskLoss(_) | Problem::UncleanElection(_) => (Harm::LessRedundancy, 4),
-        Problem::Reassigning(_) => (Harm::LessRedundancy, 5),
+        Problem::Reassigning { .. } => (Harm::LessRedundancy, 5),
         Problem::UnderReplicated { .. } => (Harm::LessRedundancy, 6),
         Problem::NodeDown { .. } => (Harm::LessRedundancy, 7),
         Problem::NoSpareVoter(_) => (Harm::LessRedundancy, 8),

@@ -8,6 +8,7 @@ use crate::{
     PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup,
     UncleanElection, UnhealthyPartition, VoterShortage,
 };
+use crate::{BlockedMove, MoveObstacle};
 use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
@@ -205,7 +206,7 @@ impl Finding {
             Problem::UnderReplicated { count, .. } => {
                 format!("{} under-replicated.", count.with_verb("is", "are"))
             }
-            Problem::Reassigning(count) => {
+            Problem::Reassigning { count, .. } => {
                 format!(
                     "The controller reassigns {}.",
                     format_counted_noun(*count as usize, "partition")
@@ -368,6 +369,19 @@ impl Finding {
                     .collect();
             }
             Problem::NoCoordinator(_) => "Members cannot join or commit.".to_owned(),
+            Problem::Reassigning {
+                blocked: Some(BlockedMove { name, broker, obstacle }), ..
+            } => {
+                let cause = match obstacle {
+                    MoveObstacle::NotServing => "that broker is not running".to_owned(),
+                    MoveObstacle::DiskFull => "its disk is full".to_owned(),
+                    MoveObstacle::NoLeader => "the partition has no leader".to_owned(),
+                    MoveObstacle::LinkDown(leader) => {
+                        format!("its link to the leader {leader} delivers nothing")
+                    }
+                };
+                format!("The new replica of {name} on broker {broker} cannot fetch: {cause}.")
+            }
             Problem::CommitBeyondLogEnd(CommitBeyondLogEnd {
                 partition,
                 committed,

@@ -153,7 +153,7 @@ impl Judge<'_> {
                         partition.state.is_under_replicated()
                     })
             }
-            Problem::Reassigning(count) => {
+            Problem::Reassigning { count, .. } => {
                 let moves = |partition: PartitionTruth<'_>| partition.state.is_reassigning();
                 *count > 0 && is_true_count(lately, *count, |_| true, moves, moves)
             }

@@ -141,7 +141,7 @@ impl Judge<'_> {
             is_led(one) && one.state.is_under_replicated()
         });
 
-        let says_moving = has(findings, |problem| matches!(problem, Problem::Reassigning(_)));
+        let says_moving = has(findings, |problem| matches!(problem, Problem::Reassigning { .. }));
         require("missing reassigning", says_moving, &|one| {
             one.state.is_reassigning() && one.truth.reaches_controller()
         });

@@ -175,7 +175,7 @@ impl CoordinatorSnapshots {
     }
 
     /// The transactional ids whose coordinator is up.
-    fn transactions<'a>(
+    pub(crate) fn transactions<'a>(
         &'a self,
         liveness: &'a LivenessByBroker,
     ) -> impl Iterator<Item = &'a ObservedTransactionalId> {

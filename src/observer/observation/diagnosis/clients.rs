@@ -6,6 +6,7 @@
 use super::super::partition::ObservedPartition;
 use super::Diagnoser;
 use super::certain_diagnosis;
+use super::coordinators::is_of_coordinators;
 use crate::client_errors::SERIES_GAP_MS;
 use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_command::values::join_ids;
@@ -71,7 +72,11 @@ impl Diagnoser<'_> {
         found.extend(
             self.partitions
                 .find_below_min_isr()
-                .and_then(|partition| self.diagnose_min_isr(partition)),
+                .and_then(|partition| self.diagnose_min_isr(partition))
+                .map(|mut diagnosis| {
+                    diagnosis.details.extend(self.effects_on_coordinators());
+                    diagnosis
+                }),
         );
         found.extend(self.diagnose_slow_client_links());
 
@@ -132,14 +137,19 @@ impl Diagnoser<'_> {
             partition.isr_change.map_or(partition.severity_since_ms, |change| change.at_ms);
         let missing: Vec<_> =
             partition.out_of_sync().into_iter().map(|id| self.brokers.name_of(id)).collect();
+        let refusal = if is_of_coordinators(&name.topic) {
+            "Its coordinator cannot write"
+        } else {
+            "Producers get NOT_ENOUGH_REPLICAS"
+        };
         let advice = if *min_isr as usize > state.replicas.len() {
             format!(
-                "Producers get NOT_ENOUGH_REPLICAS until {name} has more replicas, or the setting \
+                "{refusal} until {name} has more replicas, or the setting \
                  is lower. Kafka limits it to the number of replicas only from 3.7 on."
             )
         } else {
             format!(
-                "Producers get NOT_ENOUGH_REPLICAS until enough replicas are in sync again, or \
+                "{refusal} until enough replicas are in sync again, or \
                  the setting is lower. {name} lacks {}.",
                 format_nodes(&missing)
             )

@@ -272,6 +272,7 @@ impl Diagnoser<'_> {
     fn diagnose_growing_lag(&self, group: &LaggingGroup) -> ClusterProblemDiagnosis {
         let known = self
             .client_link_cause(group)
+            .or_else(|| self.refused_commit_cause(group))
             .or_else(|| self.rebalance_cause(group))
             .or_else(|| no_member_cause(group))
             .or_else(|| self.quota_cause(group))
@@ -353,6 +354,20 @@ impl Diagnoser<'_> {
             FaultSuspect::Partition { partition },
             summary,
         ))
+    }
+
+    /// The partition of the group's coordinator, if it has too few in-sync replicas for a commit.
+    fn refused_commit_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
+        let partition = self.refusing_partition_of_group(&group.detail.name)?.name.clone();
+        // The acknowledgements of a share group are in another topic.
+        if group.detail.is_share_group() {
+            return None;
+        }
+
+        let summary =
+            format!("It cannot join or commit, because {partition} is below min.insync.replicas.");
+        let suspect = FaultSuspect::Partition { partition };
+        Some(LagCause::new(DiagnosisCause::NotEnoughReplicas, suspect, summary))
     }
 
     /// A coordinator or leader that clients reach slowly, or not at all.

@@ -9,6 +9,7 @@
 
 mod clients;
 mod cluster;
+mod coordinators;
 mod lag;
 mod measurements;
 mod symptoms;
