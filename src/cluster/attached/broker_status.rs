@@ -8,7 +8,18 @@ use kafkarium_engine::observe::QuorumNodeStatus;
 use kafkarium_observer::observation::{BrokerContact, BrokerListing};
 use kafkarium_protocol::ids::BrokerId;
 
+/// A controller with Kafka's defaults has fenced a broker that is down within this time, in
+/// milliseconds.
+const FENCING_MS: u64 = 15_000;
+
 impl ClusterPoller {
+    /// For how long a broker has refused connections, in milliseconds, while no controller is
+    /// confirmed that would fence it. `None`: it does not refuse them, or there is one.
+    fn unchecked_refusal_ms(&self, id: BrokerId) -> Option<u64> {
+        let since_ms = self.unresponsive.get(&id)?.refused_since_ms?;
+        (!self.remote.has_confirmed_controller()).then(|| self.now_ms.saturating_sub(since_ms))
+    }
+
     pub(super) fn contact_with(&self, id: BrokerId) -> BrokerContact {
         match self.unresponsive.get(&id).map(|failure| failure.error.kind) {
             Some(ClientRequestErrorKind::ConnectionRefused) => BrokerContact::Refuses,
@@ -43,7 +54,7 @@ impl ClusterPoller {
 
         if !remote.is_listed(id) || (is_confirmed && is_replaced()) {
             BrokerListing::Omitted
-        } else if is_confirmed {
+        } else if is_confirmed && self.unchecked_refusal_ms(id) < Some(FENCING_MS) {
             BrokerListing::Listed
         } else {
             BrokerListing::Unconfirmed
@@ -54,6 +65,11 @@ impl ClusterPoller {
     pub(super) fn reported_quorum_status(&self, id: BrokerId) -> Option<QuorumNodeStatus> {
         let remote = &self.remote;
         if remote.lacks_controller() || remote.is_quorum_outdated || !remote.is_listed(id) {
+            return None;
+        }
+
+        // With ZooKeeper, the metadata can name a controller that has long been down.
+        if self.unchecked_refusal_ms(id).is_some() {
             return None;
         }
 

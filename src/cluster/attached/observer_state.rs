@@ -895,7 +895,12 @@ mod tests {
         poller.remote.learn_addresses(&m::MetadataResponse::default().with_brokers(vec![broker]));
 
         let error = ClientRequestError::connection_failed("connection refused");
-        let failure = BrokerPollFailure { error, since_ms: 0, last_response_ms: None };
+        let failure = BrokerPollFailure {
+            error,
+            since_ms: 0,
+            last_response_ms: None,
+            refused_since_ms: None,
+        };
         poller.unresponsive.insert(BrokerId(1), failure);
         assert_eq!(unresponsive_brokers(&poller, "")[0].0, "[::1]:9092");
     }

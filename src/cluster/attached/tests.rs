@@ -781,3 +781,29 @@ fn only_a_continuous_poller_waits_for_zookeeper_and_its_brokers_stay_alive() {
     poller.on_result(now_ms + 50_000, unanswered[0].id, cluster.respond(now_ms, &unanswered[0]));
     assert_eq!(reason(&poller, settings), None);
 }
+
+#[test]
+fn without_a_confirmed_controller_a_broker_that_keeps_refusing_connections_leads_nothing() {
+    let denied = [(ApiKey::DescribeQuorum, ErrorCode::ClusterAuthorizationFailed)].into();
+    for (name, cluster, leaderless) in [
+        ("denied", FakeCluster { refused: denied, ..FakeCluster::new(3) }, 1),
+        ("ZooKeeper", FakeCluster::new(3), 1),
+        ("confirmed", FakeCluster { controller: Some(1), ..FakeCluster::new(3) }, 0),
+    ] {
+        let mut harness = PollerHarness::new(cluster, 20);
+        let count =
+            |harness: &PollerHarness| harness.observer.cluster_metric(ClusterMetric::Leaderless);
+        harness.advance(30_000);
+        assert_eq!(count(&harness), Some(0), "{name}");
+
+        harness.cluster.down.insert(2);
+        harness.advance(14_000);
+        assert_eq!(count(&harness), Some(0), "{name}");
+        harness.advance(10_000);
+        assert_eq!(count(&harness), Some(leaderless), "{name}");
+
+        harness.cluster.down.clear();
+        harness.advance(15_000);
+        assert_eq!(count(&harness), Some(0), "{name}");
+    }
+}

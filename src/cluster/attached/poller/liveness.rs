@@ -147,7 +147,10 @@ impl ClusterPoller {
         pending: &InFlightClusterPoll,
         error: ClientRequestError,
     ) {
+        let is_refusal = error.kind == ClientRequestErrorKind::ConnectionRefused;
         if let Some(failure) = self.unresponsive.get_mut(&broker) {
+            failure.refused_since_ms =
+                is_refusal.then(|| failure.refused_since_ms.unwrap_or(now_ms));
             failure.error = error;
             return;
         }
@@ -169,8 +172,10 @@ impl ClusterPoller {
 
         self.suspect.remove(&broker);
         let last_response_ms = self.responding.remove(&broker);
-        self.unresponsive
-            .insert(broker, BrokerPollFailure { error, since_ms: now_ms, last_response_ms });
+        let refused_since_ms = is_refusal.then_some(now_ms);
+        let failure =
+            BrokerPollFailure { error, since_ms: now_ms, last_response_ms, refused_since_ms };
+        self.unresponsive.insert(broker, failure);
 
         // It is the broker that does not answer them, and not ZooKeeper.
         let is_stuck = |poll: &InFlightClusterPoll| {

@@ -119,6 +119,8 @@ pub(super) struct BrokerPollFailure {
     pub(super) since_ms: u64,
     /// When it answered last.
     pub(super) last_response_ms: Option<u64>,
+    /// Since when its host has refused every connection.
+    pub(super) refused_since_ms: Option<u64>,
 }
 
 /// A poll request that waits for its response.
@@ -196,7 +198,7 @@ pub(super) struct ClusterPoller {
     /// When the first poll was sent that needs ZooKeeper, unless one has been answered since.
     zookeeper_wait_since_ms: Option<u64>,
     /// The time of the last call of `poll`.
-    now_ms: u64,
+    pub(super) now_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
 }
 

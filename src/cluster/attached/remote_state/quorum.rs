@@ -208,6 +208,15 @@ impl PolledClusterState {
         self.controller_outage.is_some() || (self.is_zookeeper && self.controller.is_none())
     }
 
+    /// Whether the last description of the quorum names a controller. Without this and without
+    /// [`Self::lacks_controller`] it is unknown: the request is denied, or the cluster uses
+    /// ZooKeeper, and its metadata still names a controller while ZooKeeper is down.
+    pub(crate) fn has_confirmed_controller(&self) -> bool {
+        self.quorum.as_ref().is_some_and(|quorum| quorum.leader.is_some())
+            && !self.is_quorum_outdated
+            && !self.unavailable.contains_key(&AttachedClusterDataKind::Quorum)
+    }
+
     /// Whether there is evidence that the cluster has no controller, beyond requests that have
     /// timed out for a short while.
     pub(crate) fn has_lost_controller(

@@ -21,8 +21,8 @@ pub enum BrokerContact {
 pub enum BrokerListing {
     /// It is unfenced, and a controller would fence it if it were down.
     Listed,
-    /// It is listed, but no broker answers or there is no controller. Such metadata keeps a dead
-    /// leader for ever.
+    /// It is listed, but no broker answers, there is no controller, or none is confirmed and the
+    /// broker has long refused connections. Such metadata keeps a dead leader for ever.
     Unconfirmed,
     /// It is fenced, or was removed.
     Omitted,

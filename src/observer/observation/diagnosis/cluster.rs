@@ -134,6 +134,9 @@ impl Diagnoser<'_> {
         } else if is_fenced {
             // The controller does not hear from it either, so the diagnosis stays certain.
             return;
+        } else if !known.is_only_listed() && self.brokers.refusing().contains(&broker) {
+            let detail = "The metadata still lists it, and no controller is known to work.";
+            diagnosis.details.push(detail.to_owned());
         } else {
             diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
 
