@@ -37,6 +37,7 @@ pub mod habits;
 mod help;
 mod help_texts;
 mod json_reply;
+pub mod kafka_tools;
 pub mod limits;
 pub mod manual;
 mod multiword_args;

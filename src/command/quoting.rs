@@ -14,7 +14,12 @@ const QUOTES: [char; 2] = ['\'', '"'];
 /// printed, completed or saved, because clients choose the names of groups and transactions.
 pub fn quote_word(text: &str) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "-_./:,=+@%".contains(letter);
-    if !text.is_empty() && text.chars().all(is_plain) { text.to_owned() } else { add_quotes(text) }
+    // zsh expands a leading `=` to the path of a program, and fish a leading `%` to a process id.
+    if !text.is_empty() && !text.starts_with(['=', '%']) && text.chars().all(is_plain) {
+        text.to_owned()
+    } else {
+        add_quotes(text)
+    }
 }
 
 fn add_quotes(text: &str) -> String {
@@ -139,7 +144,7 @@ mod tests {
         for name in ["orders-app", "eu.orders_v2", "User:app", "retention.ms=-1", "müller"] {
             assert_eq!(quote_word(name), name);
         }
-        for name in ["a{b,c}", ">", "billing old", "app$(id)", "*", ""] {
+        for name in ["a{b,c}", ">", "billing old", "app$(id)", "*", "", "=ls", "%self"] {
             assert_eq!(quote_word(name), format!("'{name}'"));
         }
     }

@@ -5,9 +5,11 @@
 
 use super::handle::AttachedCluster;
 use super::observer_state::AttachedObserverState;
+use kafkarium_base::groups::SHARE_GROUP_TYPE;
+use kafkarium_command::kafka_tools::{setting_list, topic_pattern};
 use kafkarium_command::positions::NumericTime;
 use kafkarium_command::time::TimeArg;
-use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg, ResetPosition};
+use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_command::{
     AclCommand, BrokerSelector, Command, ConfigResourceArg, ElectCommand, GroupCommand,
     PartitionArg, PartitionTarget, QuotaCommand, ScramUserCommand, TopicCommand,
@@ -18,6 +20,7 @@ use kafkarium_view::{AttachedClusterDataKind, DeleteCommandPreview};
 
 /// How long all groups are requested after the preview of a destructive command, in milliseconds.
 const POLL_GROUPS_MS: u64 = 60_000;
+const SHARE_GROUPS_TOOL: &str = "kafka-share-groups";
 
 fn join_partitions(partitions: &[PartitionArg]) -> String {
     partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
@@ -53,11 +56,6 @@ pub(super) fn format_controller_route(observer: &Observer) -> String {
     format!("any broker, which passes it on to the controller{controller}")
 }
 
-/// A setting as `kafka-configs.sh` takes it, which splits its argument at commas outside brackets.
-fn format_setting(KeyValueArg { key, value }: &KeyValueArg) -> String {
-    if value.contains(',') { format!("{key}=[{value}]") } else { format!("{key}={value}") }
-}
-
 /// The preview of a command that changes settings; `None` for any other command.
 pub(super) fn preview_config_change(
     command: &Command,
@@ -86,7 +84,7 @@ pub(super) fn preview_config_change(
         }
     };
 
-    let values = set.iter().map(format_setting).collect::<Vec<_>>().join(",");
+    let values = setting_list(&set);
     let deleted = delete.join(",");
     let options = [("--add-config", &values), ("--delete-config", &deleted)]
         .into_iter()
@@ -103,14 +101,24 @@ pub(super) fn preview_config_change(
     };
     let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
+
+    let mut same_as = format!(
+        "kafka-configs.sh --bootstrap-server {server} --alter --entity-type {kind} \
+         {entity_name} {options}"
+    );
+    if let Command::Topic(TopicCommand::Alter { name, partitions: Some(count), .. }) = command {
+        let topic = topic_pattern(std::slice::from_ref(name));
+        same_as += &format!(
+            " && kafka-topics.sh --bootstrap-server {server} --alter --topic {topic} \
+             --partitions {count}"
+        );
+    }
+
     Some(DeleteCommandPreview {
         effect: String::new(),
         request: format!("IncrementalAlterConfigs {name}:{values}{without}"),
         to: format_controller_route(observer),
-        same_as: format!(
-            "kafka-configs.sh --bootstrap-server {server} --alter --entity-type {kind} \
-             {entity_name} {options}"
-        ),
+        same_as,
         name,
         users,
     })
@@ -176,10 +184,7 @@ fn preview_destructive_command(
             users: names.iter().flat_map(|name| observer.describe_topic_usage(name)).collect(),
             request: format!("DeleteTopics {}", names.join(", ")),
             to: controller(),
-            same_as: tool(
-                "kafka-topics",
-                format!("--delete --topic {}", quote_word(&names.join(","))),
-            ),
+            same_as: tool("kafka-topics", format!("--delete --topic {}", topic_pattern(names))),
         },
         Command::Topic(TopicCommand::DeleteRecords {
             target: PartitionTarget { partition, .. },
@@ -241,14 +246,13 @@ fn preview_destructive_command(
             users: Vec::new(),
             request: format!("OffsetDelete {name}: every partition of {topic}"),
             to: format_coordinator(name),
-            same_as: tool(
-                "kafka-consumer-groups",
-                format!(
-                    "--delete-offsets --group {} --topic {}",
-                    quote_word(name),
-                    quote_word(topic)
-                ),
-            ),
+            same_as: offsets_tool(name, observer).map_or_else(String::new, |program| {
+                let group = quote_word(name);
+                tool(
+                    program,
+                    format!("--delete-offsets --group {group} --topic {}", quote_word(topic)),
+                )
+            }),
         },
         Command::Group(reset @ GroupCommand::Reset { name, topic, to, execute: true, .. }) => {
             let is_topic = |topic: &str| observer.metadata_image().topic_ids.contains_key(topic);
@@ -266,20 +270,24 @@ fn preview_destructive_command(
                 }
             };
 
+            let same_as = match (offsets_tool(name, observer), format_reset_flag(to)) {
+                (Some(SHARE_GROUPS_TOOL), _) if !is_position_of_share_tool(to) => String::new(),
+                (Some(program), Some(flag)) => {
+                    let group = quote_word(name);
+                    tool(
+                        program,
+                        format!("--reset-offsets --group {group} {scope} {flag} --execute"),
+                    )
+                }
+                _ => String::new(),
+            };
             DeleteCommandPreview {
                 effect: String::new(),
                 name: name.clone(),
                 users: Vec::new(),
                 request: format!("OffsetCommit {name}: {partitions}"),
                 to: format_coordinator(name),
-                same_as: tool(
-                    "kafka-consumer-groups",
-                    format!(
-                        "--reset-offsets --group {} {scope} {} --execute",
-                        quote_word(name),
-                        format_reset_flag(to)
-                    ),
-                ),
+                same_as,
             }
         }
 
@@ -318,14 +326,14 @@ fn preview_access_change(
                 users: Vec::new(),
                 request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
                 to: controller(),
-                same_as: tool(
-                    "kafka-configs",
-                    format!(
-                        "--alter --entity-type users --entity-name {} --delete-config \
-                         SCRAM-SHA-512",
-                        quote_word(name)
-                    ),
-                ),
+                // The tool removes nothing if the user lacks one of the mechanisms in a list.
+                same_as: ["SCRAM-SHA-256", "SCRAM-SHA-512"]
+                    .map(|mechanism| {
+                        let user =
+                            format!("--entity-type users --entity-name {}", quote_word(name));
+                        tool("kafka-configs", format!("--alter {user} --delete-config {mechanism}"))
+                    })
+                    .join("; "),
             }
         }
         Command::Quota(QuotaCommand::Remove { whose, keys }) => DeleteCommandPreview {
@@ -360,35 +368,49 @@ fn format_election_flags(partitions: &[PartitionArg]) -> String {
     format!(r#"--path-to-json-file FILE, with {{"partitions":[{}]}}"#, all.join(","))
 }
 
-/// The option of `kafka-consumer-groups.sh` for the new offset.
-fn format_reset_flag(to: &ResetPosition) -> String {
+/// Kafka's tool for the offsets of a group; `None` if that has other options.
+fn offsets_tool(group: &str, observer: &Observer) -> Option<&'static str> {
+    match observer.other_group_kind(group).as_deref() {
+        None => Some("kafka-consumer-groups"),
+        Some(SHARE_GROUP_TYPE) => Some(SHARE_GROUPS_TOOL),
+        Some(_) => None,
+    }
+}
+
+/// Whether `kafka-share-groups.sh` has an option for the new offset.
+fn is_position_of_share_tool(to: &ResetPosition) -> bool {
+    match to {
+        ResetPosition::Log(ConsumeStartPosition::Earliest | ConsumeStartPosition::Latest) => true,
+        ResetPosition::Log(ConsumeStartPosition::Time(time)) => !matches!(time, TimeArg::Ago(_)),
+        _ => false,
+    }
+}
+
+/// The option of `kafka-consumer-groups.sh` for the new offset; `None` if none has that meaning.
+fn format_reset_flag(to: &ResetPosition) -> Option<String> {
     let position = match to {
         ResetPosition::Log(position) => position,
-        ResetPosition::Forward(count) => return format!("--shift-by {count}"),
-        ResetPosition::Back(count) => return format!("--shift-by -{count}"),
+        ResetPosition::Forward(count) => return Some(format!("--shift-by {count}")),
+        ResetPosition::Back(count) => return Some(format!("--shift-by -{count}")),
     };
 
-    match position {
+    Some(match position {
         ConsumeStartPosition::Earliest => "--to-earliest".to_owned(),
         ConsumeStartPosition::Latest => "--to-latest".to_owned(),
-        ConsumeStartPosition::Offset(offset) => match NumericTime::plausible(*offset) {
-            Some(time) => format!(
-                "--to-datetime {} (unless the log has the offset {offset})",
-                time.position()
-            ),
-            None => format!("--to-offset {offset}"),
-        },
-        ConsumeStartPosition::Last(records) => format!("--to-latest, then --shift-by -{records}"),
+        // Only the log shows whether such a number is an offset or a time.
+        ConsumeStartPosition::Offset(offset) if NumericTime::plausible(*offset).is_some() => {
+            return None;
+        }
+        ConsumeStartPosition::Offset(offset) => format!("--to-offset {offset}"),
+        ConsumeStartPosition::Last(_) => return None,
         ConsumeStartPosition::Time(TimeArg::Ago(span)) => {
-            format!("--by-duration PT{}S", span.as_secs())
+            format!("--by-duration PT{}S", span.as_secs_f64())
         }
         ConsumeStartPosition::Time(time) => {
-            format!(
-                "--to-datetime {}",
-                TimeArg::Timestamp(time.to_epoch_ms_in_utc(kafkarium_net::wall_ms()))
-            )
+            let at_ms = time.to_epoch_ms_in_utc(kafkarium_net::wall_ms());
+            format!("--to-datetime {}", TimeArg::Timestamp(at_ms))
         }
-    }
+    })
 }
 
 impl AttachedObserverState {
@@ -532,6 +554,13 @@ mod tests {
             let same_as = tool(&format!("{verb} 'app$(id) old' {rest}"));
             assert!(same_as.contains(" 'app$(id) old'"), "{same_as}");
         }
+        assert!(tool("topic delete eu.orders b").ends_with("--topic 'eu[.]orders,b'"));
+        assert!(
+            tool("topic alter a.b --partitions 9 --config retention.ms=1")
+                .ends_with("--topic 'a[.]b' --partitions 9")
+        );
+        assert_eq!(tool("group reset billing orders --to 1769860800000 --execute"), "");
+        assert!(tool("group reset billing orders --to 1500ms --execute").contains(" PT1.5S "));
         let list = tool("topic alter orders --config cleanup.policy=compact,delete");
         assert!(list.ends_with("--add-config 'cleanup.policy=[compact,delete]'"), "{list}");
         let many =

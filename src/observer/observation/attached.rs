@@ -209,6 +209,13 @@ impl Observer {
         ClientReader::new(self).group_lag(group)
     }
 
+    /// The type of a group that is known not to be a consumer group, such as `share`.
+    pub fn other_group_kind(&self, group: &str) -> Option<String> {
+        let clients = ClientReader::new(self);
+        let detail = self.coordinators.groups().detail(group, &clients.group_lookups())?;
+        detail.other_kind.as_deref().map(str::to_owned)
+    }
+
     /// Whether the offsets of a group were reported too long ago to describe the present.
     pub fn has_stale_offsets(&self, group: &str) -> bool {
         self.coordinators.groups().has_stale_offsets(group, self.timeline.now_ms())

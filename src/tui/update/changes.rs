@@ -18,6 +18,7 @@ use crate::screens::cluster::client_commands::{
 use crate::selection::{end_confirmation, selected_broker_id};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
+use kafkarium_command::kafka_tools::topic_pattern;
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::positions::NumericTime;
 use kafkarium_command::values::{ConsumeStartPosition, RateTimeUnit, RecordRate};
@@ -550,7 +551,7 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
             let name = &names[0];
             let same = format!(
                 "kafka-topics.sh --bootstrap-server {server} --delete --topic {}",
-                quote_word(name)
+                topic_pattern(names)
             );
             (format!("Delete topic {name}?"), same, "delete")
         }

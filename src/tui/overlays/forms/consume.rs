@@ -102,14 +102,19 @@ impl FormContent for ConsumeForm {
     }
 
     fn kafka_commands(&self, form: &Form, server: &str) -> Vec<String> {
-        let topic = form.value(TOPIC);
+        let topic = quote_word(form.value(TOPIC));
         let group = if is_group(form) {
             format!(" --group {}", quote_word(form.value("group")))
         } else {
             String::new()
         };
         let from = form.value(if is_group(form) { "start at" } else { "from" });
-        let from = if from == START { " --from-beginning" } else { "" };
+        let from = match from {
+            START => " --from-beginning",
+            // Kafka's tool cannot start before the end of each partition.
+            LAST => return Vec::new(),
+            _ => "",
+        };
         vec![format!(
             "kafka-console-consumer.sh --bootstrap-server {server} --topic {topic}{group}{from}"
         )]

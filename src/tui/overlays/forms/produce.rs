@@ -12,6 +12,7 @@ use crate::theme::{ColorRole, Theme};
 use crate::typed_values::{parse_rate, without_separators};
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_client::metadata::partition_for_key;
+use kafkarium_command::quote_word;
 use kafkarium_command::{
     Acks, Command, CommandParseError, DisplayRecord, ProduceFormInput, ProduceOrStopCommand,
     ProduceRecordsCommandArgs, RawRecordFields, split_words,
@@ -301,7 +302,12 @@ impl FormContent for ProduceForm {
             return Vec::new();
         }
 
-        let topic = form.value(TOPIC);
+        // It would send a value without these.
+        if ["key", "headers", "partition"].iter().any(|label| !form.value(label).is_empty()) {
+            return Vec::new();
+        }
+
+        let topic = quote_word(form.value(TOPIC));
         let acks = form.value("acks");
         vec![format!(
             "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} \

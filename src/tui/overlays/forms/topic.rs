@@ -12,6 +12,7 @@ use crate::typed_values::without_blanks;
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
+use kafkarium_command::kafka_tools::{setting_list, topic_pattern};
 use kafkarium_command::values::{KeyValueArg, format_duration_arg, parse_duration};
 use kafkarium_command::{quote_word, split_words};
 use kafkarium_view::{BrokerId, ClusterView, PlacementPreviewRequest, TopicDetail};
@@ -368,21 +369,23 @@ impl FormContent for TopicForm {
             return vec![format!(
                 "kafka-topics.sh --bootstrap-server {server} --create --topic {} --partitions \
                  {partitions} --replication-factor {}{options}",
-                form.value("name"),
+                quote_word(form.value("name")),
                 form.value("replicas")
             )];
         };
 
         let mut commands = Vec::new();
         if self.grown_partition_count(form).is_some() {
+            let topic = topic_pattern(&[name.to_string()]);
             commands.push(format!(
-                "kafka-topics.sh --bootstrap-server {server} --alter --topic {name} --partitions \
+                "kafka-topics.sh --bootstrap-server {server} --alter --topic {topic} --partitions \
                  {partitions}"
             ));
         }
 
+        let added = Vec::from_iter(settings.iter().filter_map(|setting| setting.parse().ok()));
         let changes =
-            [("add", settings.join(",")), ("delete", self.deleted_settings(form).join(","))];
+            [("add", setting_list(&added)), ("delete", self.deleted_settings(form).join(","))];
         let changes = changes.into_iter().filter(|(_, settings)| !settings.is_empty());
         let options: String = changes
             .map(|(verb, settings)| format!(" --{verb}-config {}", quote_word(&settings)))
