@@ -1,9 +1,10 @@
 //! `topic delete-records` and `topic empty`.
 //!
 //! Invariant: the first error is returned with the name of its partition. Records that other
-//! leaders have deleted before it stay deleted, and the error names their partitions. A deletion
-//! up to the high watermark that may have happened is read back, because a second one would also
-//! delete the records that were written since.
+//! leaders have deleted before it stay deleted, and the error names their partitions. No retry
+//! deletes records that were written since the command began: it deletes up to the high watermarks
+//! that it has read first. In the simulator it asks for the present ones, and reads the result
+//! back.
 
 use super::{
     AdminError, TIMEOUT_MS, Transport, check_change_error, format_counted_noun, topics,
@@ -14,11 +15,12 @@ use kafka_protocol::messages::delete_records_request::{
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+use kafkarium_client::ClientEnvironment;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{PartitionArg, PartitionTarget, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -108,11 +110,21 @@ struct RecordDeletion<'a> {
     log_starts: BTreeMap<i32, i64>,
     /// The partitions whose leader may have deleted records without confirming it.
     unconfirmed: BTreeSet<i32>,
+    /// The high watermarks that it has read first, and the id of their topic.
+    ends: BTreeMap<i32, i64>,
+    topic_id: Option<TopicId>,
 }
 
 impl RecordDeletion<'_> {
     fn new(topic: &str, before: i64) -> RecordDeletion<'_> {
-        RecordDeletion { topic, before, log_starts: BTreeMap::new(), unconfirmed: BTreeSet::new() }
+        RecordDeletion {
+            topic,
+            before,
+            log_starts: BTreeMap::new(),
+            unconfirmed: BTreeSet::new(),
+            ends: BTreeMap::new(),
+            topic_id: None,
+        }
     }
 
     fn name_of(&self, number: i32) -> String {
@@ -126,7 +138,17 @@ impl RecordDeletion<'_> {
         topic: &MetadataResponseTopic,
         transport: &mut dyn Transport,
     ) -> Result<(), AdminError> {
-        if self.before == HIGH_WATERMARK && transport.reports_changes() {
+        let is_tcp = transport.environment() == ClientEnvironment::Tcp;
+        let id = TopicId(topic.topic_id);
+        if is_tcp && *self.topic_id.get_or_insert(id) != id {
+            let reason =
+                format!("another topic has the name {} now, and keeps its records", self.topic);
+            return Err(AdminError::new(reason));
+        }
+
+        if self.before == HIGH_WATERMARK && is_tcp {
+            self.read_ends(topic, transport)?;
+        } else if self.before == HIGH_WATERMARK && transport.reports_changes() {
             self.read_back(topic, transport)?;
         }
 
@@ -164,10 +186,35 @@ impl RecordDeletion<'_> {
         Err(AdminError { may_have_changed: !self.unconfirmed.is_empty(), ..error })
     }
 
+    /// Reads the high watermarks that are not known yet, and fails unless all are.
+    fn read_ends(
+        &mut self,
+        topic: &MetadataResponseTopic,
+        transport: &mut dyn Transport,
+    ) -> Result<(), AdminError> {
+        let mut unread = topic.clone();
+        unread.partitions.retain(|partition| !self.ends.contains_key(&partition.partition_index));
+        let listed = topics::list_offsets(&unread, topics::LATEST, transport);
+        self.ends.extend(&listed.offsets);
+
+        for partition in &unread.partitions {
+            let name = self.name_of(partition.partition_index);
+            if partition.leader_id.0 < 0 {
+                return Err(AdminError::from_code(&name, ErrorCode::LeaderNotAvailable, None));
+            }
+            listed.require(
+                partition.partition_index,
+                &format!("{name} has no leader that answers"),
+            )?;
+        }
+        Ok(())
+    }
+
     fn request(&self, numbers: &[i32]) -> Request {
-        let partition = DeleteRecordsPartition::default().with_offset(self.before);
-        let partitions =
-            numbers.iter().map(|number| partition.clone().with_partition_index(*number));
+        let partitions = numbers.iter().map(|number| {
+            let before = self.ends.get(number).copied().unwrap_or(self.before);
+            DeleteRecordsPartition::default().with_partition_index(*number).with_offset(before)
+        });
         let topic = DeleteRecordsTopic::default()
             .with_name(to_topic_name(self.topic))
             .with_partitions(partitions.collect());
@@ -187,6 +234,12 @@ impl RecordDeletion<'_> {
         let Some(result) = results.find(|result| result.partition_index == number) else {
             return Err(AdminError::new(format!("the response lacks {name}")));
         };
+
+        // The high watermark of a new leader can be below that of its predecessor for a moment.
+        let code = ErrorCode::from_code(result.error_code);
+        if code == ErrorCode::OffsetOutOfRange && self.ends.contains_key(&number) {
+            return Err(AdminError::new_retriable(format!("{name}: {code}")));
+        }
 
         // The response has no message.
         let is_compacted = result.error_code == ErrorCode::PolicyViolation.code();

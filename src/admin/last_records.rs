@@ -1,16 +1,16 @@
 //! Finds where the last records of partitions begin, for `copy --since -10` and
 //! `group reset --to -10`.
 
-use crate::{AdminError, RETRY_BACKOFF, Transport, check_error, send_request};
+use crate::{AdminError, RETRY_BACKOFF, Transport, check_read_error, send_request};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest};
-use kafkarium_client::DestinationBroker;
 use kafkarium_client::consumer::empty_fetches::{
     EARLIEST_LOCAL_TIMESTAMP, EmptyFetches, REMOTE_MAX_WAIT_MS, unparsable_batch_error,
 };
 use kafkarium_client::consumer::last_records::{LastRecordsSearch, LastRecordsSearchStep};
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
+use kafkarium_client::{DestinationBroker, ReadApi};
 use kafkarium_protocol::ids::BrokerId;
 use std::ops::Range;
 use std::time::Duration;
@@ -41,15 +41,14 @@ pub(crate) fn find_start_offset(
         let max_wait_ms = if empty_fetches.is_remote(offset) { REMOTE_MAX_WAIT_MS } else { 0 };
         let request = build_fetch(partition, offset, max_wait_ms);
         let response = send_request!(transport, to, Fetch, request)?;
+        check_read_error(partition, ReadApi::Fetch, response.error.code(), transport)?;
         let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
         let Some(part) = response.topics.first().and_then(|topic| topic.partitions.first()) else {
             wait(format!("the leader of {partition} returns no records"), throttle, transport)?;
             continue;
         };
 
-        if !part.error.is_none() {
-            return Err(AdminError::from_code(&partition.to_string(), part.error, None).of_leader());
-        }
+        check_read_error(partition, ReadApi::Fetch, part.error.code(), transport)?;
         if let Some(error) = unparsable_batch_error(partition, offset, part) {
             return Err(AdminError::new(error.message));
         }
@@ -117,6 +116,6 @@ fn fetch_local_start(
     let Some(part) = response.topics.first().and_then(|topic| topic.partitions.first()) else {
         return Err(AdminError::new(format!("the leader of {partition} returns no offset")));
     };
-    check_error(&partition.to_string(), part.error_code, None)?;
+    check_read_error(partition, ReadApi::ListOffsets, part.error_code, transport)?;
     Ok(part.offset)
 }

@@ -48,7 +48,9 @@ use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::metadata::ClientMetadataCache;
-use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
+use kafkarium_client::{
+    ClientEnvironment, ClientRequestError, ClientRequestErrorKind, DestinationBroker, ReadApi,
+};
 use kafkarium_command::{
     BrokerCommand, Command, ConfigCommand, ElectCommand, PartialResult, QuorumCommand,
     ReassignCommand, Reply, ScramUserCommand, TopicCommand, UserLoginFaultCommand,
@@ -57,6 +59,7 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 use retry::{retry_or_explain, with_retries};
+use std::fmt::Display;
 use std::time::Duration;
 
 /// The results of requests to several brokers, in the order of the requests.
@@ -75,6 +78,20 @@ pub enum TopicLookup {
 }
 
 impl TopicLookup {
+    /// The first topic in a Metadata response.
+    pub fn from_metadata(response: &Response) -> TopicLookup {
+        let Response::Metadata(metadata) = response else { return TopicLookup::Unknown };
+        let Some(topic) = metadata.topics.first() else { return TopicLookup::Unknown };
+        match ErrorCode::from_code(topic.error_code) {
+            ErrorCode::None => TopicLookup::Present {
+                id: TopicId(topic.topic_id),
+                partition_count: topic.partitions.len(),
+            },
+            ErrorCode::UnknownTopicOrPartition => TopicLookup::Absent,
+            _ => TopicLookup::Unknown,
+        }
+    }
+
     fn partition_count(self) -> Option<usize> {
         let TopicLookup::Present { partition_count, .. } = self else { return None };
         Some(partition_count)
@@ -128,6 +145,12 @@ pub trait Transport {
                 .push((broker, self.send_best_effort(DestinationBroker::Broker(broker), request)));
         }
         results
+    }
+
+    /// What the commands run on. In the simulator they keep the requests on whose times lessons
+    /// depend.
+    fn environment(&self) -> ClientEnvironment {
+        ClientEnvironment::Simulated
     }
 
     /// Looks a topic up before a change, so that the result can be read back if the response is
@@ -427,21 +450,17 @@ impl AdminError {
         AdminError { may_have_changed, ..self }
     }
 
-    /// This error of a broker, as its response to a read of a partition that it leads by the
-    /// metadata. Kafka's consumer retries these codes.
-    fn of_leader(self) -> AdminError {
-        let is_failover = matches!(
-            self.code,
-            Some(
-                ErrorCode::OffsetNotAvailable
-                    | ErrorCode::ReplicaNotAvailable
-                    | ErrorCode::KafkaStorageError
-                    | ErrorCode::FencedLeaderEpoch
-                    | ErrorCode::UnknownLeaderEpoch
-                    | ErrorCode::UnknownTopicOrPartition
-            )
-        );
-        AdminError { is_retriable: self.is_retriable || is_failover, ..self }
+    /// The error of a leader for a read of a partition. It is retried as a consumer would.
+    fn of_read(
+        partition: &dyn Display,
+        api: ReadApi,
+        error: ErrorCode,
+        environment: ClientEnvironment,
+    ) -> AdminError {
+        AdminError {
+            is_retriable: environment.retries_read(api, error),
+            ..AdminError::from_code(&partition.to_string(), error, None)
+        }
     }
 
     /// An error code of the broker, with a message of our own.
@@ -552,6 +571,19 @@ fn check_error(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), 
     }
 }
 
+/// The same for the response to a read of a partition.
+fn check_read_error(
+    partition: &dyn Display,
+    api: ReadApi,
+    code: i16,
+    transport: &dyn Transport,
+) -> Result<(), AdminError> {
+    match ErrorCode::from_code(code) {
+        ErrorCode::None => Ok(()),
+        error => Err(AdminError::of_read(partition, api, error, transport.environment())),
+    }
+}
+
 /// The same for the response to a change.
 fn check_change_error(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), AdminError> {
     check_error(what, code, message).map_err(AdminError::of_change)
@@ -625,6 +657,22 @@ fn format_broker_ids(brokers: &[BrokerId]) -> String {
     } else {
         kafkarium_command::values::join_ids(brokers)
     }
+}
+
+/// The warning for partitions whose leaders have not returned offsets; `None` without any.
+/// `values` is what is unknown of them, in the plural.
+pub fn unknown_offsets_warning(values: &str, partitions: &[String]) -> Option<String> {
+    const NAMED_MAX: usize = 20;
+
+    let (named, others) = partitions.split_at(partitions.len().min(NAMED_MAX));
+    let more =
+        if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    (!named.is_empty()).then(|| {
+        format!(
+            "the {values} of {}{more} are unknown, because no leader has answered",
+            named.join(", ")
+        )
+    })
 }
 
 /// A value, or a dash if it is unknown.

@@ -254,9 +254,17 @@ fn config_acl_resource(kind: i8, name: &str) -> RequiredAclResource {
 /// The missing right behind an error. If a request needs several, it is the one whose resource
 /// `message` name.
 pub fn denied_acl(request: &Request, error: ErrorCode, message: &str) -> Option<RequiredAcl> {
-    let candidates = required_acls(request)
-        .into_iter()
-        .filter(|right| right.resource.authorization_error() == error);
+    let mut required = required_acls(request);
+    if let Request::DeleteTopics(body) = request
+        && body.topics.iter().any(|topic| topic.name.is_none())
+        && let Some((name, _)) = message.split_once(':')
+    {
+        // The request has only the id of the topic.
+        required.push(RequiredAcl::new("Delete", RequiredAclResource::Topic(name.to_owned())));
+    }
+
+    let candidates =
+        required.into_iter().filter(|right| right.resource.authorization_error() == error);
     let named = |right: &RequiredAcl| {
         if message.contains(right.resource.name()) { right.resource.name().len() } else { 0 }
     };

@@ -10,8 +10,8 @@
 use super::permissions::is_authorization_error;
 use super::topics::{self, EARLIEST, LATEST};
 use super::{
-    AdminError, TIMEOUT_MS, Transport, check_error, fetch_metadata, from_wire_broker_id,
-    retry_or_explain, send_request, str_bytes, unpack_response, with_retries,
+    AdminError, TIMEOUT_MS, Transport, check_error, check_read_error, fetch_metadata,
+    from_wire_broker_id, retry_or_explain, send_request, str_bytes, unpack_response, with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -23,7 +23,7 @@ use kafka_protocol::messages::{
 };
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
-use kafkarium_client::{ClientEnvironment, DestinationBroker};
+use kafkarium_client::{DestinationBroker, ReadApi};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
@@ -112,7 +112,7 @@ pub fn describe_cluster(transport: &mut dyn Transport) -> Result<TopicCopyCluste
 
 fn to_cluster_info(response: m::MetadataResponse) -> TopicCopyClusterInfo {
     TopicCopyClusterInfo {
-        id: response.cluster_id.map(|id| id.to_string()).filter(|id| !id.is_empty()),
+        id: kafkarium_client::metadata::cluster_id(&response).map(str::to_owned),
         broker_count: response.brokers.len(),
         topics: response.topics.into_iter().filter_map(to_topic_info).collect(),
     }
@@ -372,10 +372,7 @@ fn try_list_offsets(
         for topic in response.topics {
             for part in topic.partitions {
                 let at = TopicPartition::new(&topic.name.0, part.partition_index);
-                let is_retriable = ClientEnvironment::Tcp
-                    .retries_list_offsets(ErrorCode::from_code(part.error_code));
-                check_error(&at.to_string(), part.error_code, None)
-                    .map_err(|error| AdminError { is_retriable, ..error })?;
+                check_read_error(&at, ReadApi::ListOffsets, part.error_code, transport)?;
                 found.insert(at, part.offset);
             }
         }

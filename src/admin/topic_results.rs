@@ -3,7 +3,7 @@
 //! Not here: their requests (`topics`).
 
 use crate::configs::AlterOutcome;
-use crate::{format_broker_ids, format_if_known};
+use crate::{format_broker_ids, format_if_known, unknown_offsets_warning};
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{NameListArgs, Reply};
@@ -136,8 +136,17 @@ impl PartitionDescription {
     }
 }
 
+impl TopicDescription {
+    /// The names of the partitions whose leaders have not returned their offsets.
+    pub fn partitions_without_offsets(&self) -> Vec<String> {
+        let unknown = self.partitions.iter().filter(|one| one.high_watermark.is_none());
+        unknown.map(|one| format!("{}-{}", self.topic.name, one.number)).collect()
+    }
+}
+
 impl From<TopicDescription> for Reply {
     fn from(description: TopicDescription) -> Reply {
+        let warning = unknown_offsets_warning("offsets", &description.partitions_without_offsets());
         let TopicDescription { topic, partitions, is_whole_topic, settings } = description;
         let mut lines = Vec::from_iter(partitions.iter().map(|one| one.to_text(&topic.name)));
         let mut data = json!({
@@ -162,7 +171,7 @@ impl From<TopicDescription> for Reply {
                 None => Value::Null,
             };
         }
-        Reply::success_with_data(lines.join("\n"), data)
+        Reply::success_with_data(lines.join("\n"), data).with_warnings(warning)
     }
 }
 

@@ -31,8 +31,8 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse,
     DeleteTopicsRequest, DescribeTopicPartitionsRequest, ListOffsetsRequest, MetadataResponse,
 };
-use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
+use kafkarium_client::{ClientEnvironment, ClientRequestErrorKind, DestinationBroker, ReadApi};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
 use kafkarium_command::{ConfigResourceArg, NameListArgs, PartitionArg, TopicCommand};
 use kafkarium_protocol::codec::{Request, Response};
@@ -97,10 +97,7 @@ fn only_topic(name: &str, response: MetadataResponse) -> Result<MetadataResponse
     match ErrorCode::from_code(topic.error_code) {
         // The topic exists; a partition without a leader reports this itself.
         ErrorCode::None | ErrorCode::LeaderNotAvailable => Ok(topic),
-        ErrorCode::UnknownTopicOrPartition => Err(AdminError::from_code_and_reason(
-            ErrorCode::UnknownTopicOrPartition,
-            format!("there is no topic {name}"),
-        )),
+        ErrorCode::UnknownTopicOrPartition => Err(no_such_topic(name)),
         error => Err(AdminError::from_code(name, error, None)),
     }
 }
@@ -226,8 +223,7 @@ fn leader_of(partition: &MetadataResponsePartition) -> Option<BrokerId> {
 #[derive(Debug, Default)]
 pub(super) struct ListedOffsets {
     pub(super) offsets: BTreeMap<i32, i64>,
-    errors: BTreeMap<i32, ErrorCode>,
-    topic: String,
+    errors: BTreeMap<i32, AdminError>,
 }
 
 impl ListedOffsets {
@@ -237,9 +233,8 @@ impl ListedOffsets {
     /// The error of its leader, or `no_leader` if none has answered. Lessons compare the latter.
     pub(super) fn require(&self, partition: i32, no_leader: &str) -> Result<i64, AdminError> {
         if let Some(error) = self.errors.get(&partition) {
-            let reason = format!("{}-{partition}: {error}", self.topic);
             let first_failure = Some(no_leader.to_owned());
-            return Err(AdminError { first_failure, ..AdminError::new_retriable(reason) });
+            return Err(AdminError { first_failure, ..error.clone() });
         }
         self.offsets.get(&partition).copied().ok_or_else(|| AdminError::new_retriable(no_leader))
     }
@@ -286,7 +281,7 @@ pub(super) fn list_offsets(
         requests.push((BrokerId(leader), Request::ListOffsets(request)));
     }
 
-    let mut found = ListedOffsets { topic: topic_name_of(topic), ..ListedOffsets::default() };
+    let mut found = ListedOffsets::default();
     for (_, result) in transport.send_all_best_effort(requests) {
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
         let Ok(Response::ListOffsets(response)) = result else { continue };
@@ -295,7 +290,16 @@ pub(super) fn list_offsets(
             if error.is_none() {
                 found.offsets.insert(part.partition_index, part.offset);
             } else {
-                found.errors.insert(part.partition_index, error);
+                let name = format!("{}-{}", topic_name_of(topic), part.partition_index);
+                let error = AdminError::of_read(
+                    &name,
+                    ReadApi::ListOffsets,
+                    error,
+                    transport.environment(),
+                );
+                // A partition that one broker lacks is no missing topic.
+                let code = if error.is_retriable { None } else { error.code };
+                found.errors.insert(part.partition_index, AdminError { code, ..error });
             }
         }
     }
@@ -530,56 +534,119 @@ fn add_partitions(
     })
 }
 
-/// Sends one DeleteTopics request.
+/// Sends one DeleteTopics request, by the id if there is one.
 fn request_deletion(
     name: &str,
-    topic: DeleteTopicState,
+    id: Option<TopicId>,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
+    let topic = match id {
+        Some(id) => DeleteTopicState::default().with_name(None).with_topic_id(id.0),
+        None => DeleteTopicState::default().with_name(Some(to_topic_name(name))),
+    };
     let request =
         DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response = send_change!(transport, DestinationBroker::Any, DeleteTopics, request)?;
     let Some(topic) = response.responses.first() else { return Ok(()) };
 
     match ErrorCode::from_code(topic.error_code) {
-        // An earlier attempt has deleted it.
-        ErrorCode::UnknownTopicId => Ok(()),
-        code @ ErrorCode::UnknownTopicOrPartition => {
-            Err(AdminError::from_code_and_reason(code, format!("there is no topic {name}")))
-        }
+        ErrorCode::UnknownTopicOrPartition => Err(no_such_topic(name)),
         _ => check_change_error(name, topic.error_code, topic.error_message.as_ref()),
     }
 }
 
-/// Deletes a topic, with retries, and waits until the metadata lacks it.
+fn no_such_topic(name: &str) -> AdminError {
+    let reason = format!("there is no topic {name}");
+    AdminError::from_code_and_reason(ErrorCode::UnknownTopicOrPartition, reason)
+}
+
+/// The error if the controller lacks the id of a topic at the first attempt. Either the broker has
+/// sent the deletion twice, or its metadata was old.
+fn explain_unknown_id(name: &str, id: TopicId, transport: &mut dyn Transport) -> AdminError {
+    let error = loop {
+        match transport.look_up_topic(name) {
+            TopicLookup::Absent => break no_such_topic(name),
+            TopicLookup::Present { id: found, .. } if found != id => {
+                break AdminError::new(format!("another topic has the name {name} now, and stays"));
+            }
+            _ if transport.wait_before_retry(RETRY_BACKOFF) => {}
+            _ => break AdminError::new(format!("the deletion of {name} is not confirmed")),
+        }
+    };
+    AdminError { may_have_changed: true, ..error }
+}
+
+/// Looks a topic up at every broker, because a new one may not have reached the first one yet.
+fn look_up_at_all_brokers(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<TopicLookup, AdminError> {
+    let listed = fetch_metadata(Some(name), transport)?.brokers;
+    let brokers = Vec::from_iter(listed.iter().map(|broker| BrokerId(broker.node_id.0)));
+    let request = ClientMetadataCache::build_request(Some(&[name.to_owned()]), false);
+
+    let responses = transport.send_to_each(&brokers, &request);
+    let mut lookups = responses.iter().map(|(_, response)| TopicLookup::from_metadata(response));
+    lookups
+        .find(|found| matches!(found, TopicLookup::Present { .. }))
+        .ok_or_else(|| no_such_topic(name))
+}
+
+/// Deletes a topic, with retries, and waits until the metadata lacks it. A broker that is cut off
+/// forwards the request late, when the name can be that of another topic. So it has the id of the
+/// topic wherever the broker takes one, and is not sent for a topic that does not exist.
 pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), AdminError> {
-    let before = transport.look_up_topic(name);
+    let is_tcp = transport.environment() == ClientEnvironment::Tcp;
+    let mut before = transport.look_up_topic(name);
+    let was_absent = before == TopicLookup::Absent;
+    if is_tcp && was_absent {
+        before = look_up_at_all_brokers(name, transport)?;
+    }
     let id = match before {
-        TopicLookup::Present { id, .. } if !id.0.is_nil() => Some(id.0),
+        TopicLookup::Present { id, .. } if !id.0.is_nil() => Some(id),
         _ => None,
     };
 
-    let mut is_by_id = false;
+    let mut requested_id = None;
     retry_change(transport, |transport, may_have_changed| {
         // A producer may have created the name again since the first attempt.
-        is_by_id = may_have_changed && transport.reports_changes();
-        let topic = match id {
-            _ if !is_by_id => DeleteTopicState::default().with_name(Some(to_topic_name(name))),
-            Some(id) => DeleteTopicState::default().with_name(None).with_topic_id(id),
-            None => {
-                fetch_topic_metadata(name, transport)?;
-                return Err(AdminError::new(format!("the deletion of {name} is not confirmed")));
-            }
-        };
-
-        let mut result = request_deletion(name, topic, transport);
-        if let Err(error) = &mut result {
-            error.may_have_changed |= id.is_some() && error.is_not_found();
+        let needs_id = may_have_changed && transport.reports_changes();
+        if needs_id && id.is_none() {
+            fetch_topic_metadata(name, transport)?;
+            return Err(AdminError::new(format!("the deletion of {name} is not confirmed")));
         }
-        result
+
+        requested_id = if needs_id || is_tcp { id } else { None };
+        let mut result = request_deletion(name, requested_id, transport);
+        let lacks_ids = |error: &AdminError| {
+            error.no_response == Some(ClientRequestErrorKind::UnsupportedField)
+        };
+        if !needs_id && result.as_ref().is_err_and(lacks_ids) {
+            requested_id = None;
+            result = request_deletion(name, None, transport);
+        }
+
+        let Err(mut error) = result else { return Ok(()) };
+        match requested_id {
+            Some(id) if error.code == Some(ErrorCode::UnknownTopicId) => {
+                if may_have_changed {
+                    // An earlier attempt has deleted it.
+                    return Ok(());
+                }
+                // Only a broker with old metadata has named that id.
+                error = if was_absent {
+                    no_such_topic(name)
+                } else {
+                    explain_unknown_id(name, id, transport)
+                };
+            }
+            _ => error.may_have_changed |= id.is_some() && error.is_not_found(),
+        }
+        Err(error)
     })?;
 
-    let is_deleted_one = |topic: MetadataResponseTopic| !is_by_id || Some(topic.topic_id) == id;
+    let is_deleted_one =
+        |topic: MetadataResponseTopic| requested_id.is_none_or(|id| id.0 == topic.topic_id);
     while fetch_topic_metadata(name, transport).is_ok_and(is_deleted_one) {
         if !transport.wait_before_retry(RETRY_BACKOFF) {
             return Err(AdminError::new(format!(

@@ -174,6 +174,9 @@ impl GroupConsumer {
         for gap in self.consumer.take_gaps() {
             if let ReadGap::TopicRecreated(topic) = &gap {
                 self.buffered.extend(self.consumer.take_records());
+                for read in self.buffered.iter().filter(|read| read.partition.topic == *topic) {
+                    self.consumer.rewind_previous_position(&read.partition, read.record.offset);
+                }
                 self.buffered.retain(|read| read.partition.topic != *topic);
                 self.returned_positions.retain(|partition, _| partition.topic != *topic);
                 self.member.forget_offsets(topic);

@@ -5,7 +5,7 @@
 //! partition for years.
 
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{MetadataRequest, TopicName};
+use kafka_protocol::messages::{MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -41,6 +41,11 @@ impl std::fmt::Display for TopicPartition {
 /// A topic's name on the wire.
 pub fn to_topic_name(name: &str) -> TopicName {
     TopicName(StrBytes::from_string(name.to_owned()))
+}
+
+/// The id of the cluster, if it has one. A new Redpanda reports a placeholder until it has.
+pub fn cluster_id(metadata: &MetadataResponse) -> Option<&str> {
+    metadata.cluster_id.as_deref().filter(|id| !["", "redpanda.initializing"].contains(id))
 }
 
 /// A client's cache of partition leaders, topic ids and topic errors.

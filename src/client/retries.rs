@@ -1,4 +1,4 @@
-//! Which errors of Produce, Fetch and ListOffsets a client retries.
+//! Which errors of writes and reads a client retries. Every reader decides by this table.
 //!
 //! The rules are those of Kafka's Java client, except that every API also retries the errors of
 //! [`is_retriable`] that it does not name.
@@ -18,6 +18,15 @@ pub enum ClientEnvironment {
     Simulated,
 }
 
+/// A request that reads from the leader of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReadApi {
+    Fetch,
+    ShareFetch,
+    ListOffsets,
+    OffsetForLeaderEpoch,
+}
+
 impl ClientEnvironment {
     /// Whether the same batch is sent again (`Sender.canRetry`).
     pub(crate) fn retries_produce(self, error: ErrorCode) -> bool {
@@ -26,23 +35,47 @@ impl ClientEnvironment {
         is_retriable(error) || (self == ClientEnvironment::Tcp && is_retriable_in_java)
     }
 
-    /// Whether the same offset is fetched again (`FetchCollector.handleInitializeErrors`).
-    pub fn retries_fetch(self, error: ErrorCode) -> bool {
-        match error {
-            _ if self == ClientEnvironment::Simulated => is_retriable(error),
-            ErrorCode::UnknownServerError | ErrorCode::InconsistentTopicId => true,
-            // The broker cannot read its own log.
-            ErrorCode::CorruptMessage => false,
-            _ => is_retriable(error),
-        }
-    }
+    /// Whether a read is repeated after an error of a partition, or of the whole response
+    /// (`FetchCollector.handleInitializeErrors`, `OffsetFetcherUtils.handleListOffsetResponse`).
+    pub fn retries_read(self, api: ReadApi, error: ErrorCode) -> bool {
+        use ErrorCode as Code;
+        use ReadApi::{Fetch, ListOffsets, OffsetForLeaderEpoch, ShareFetch};
 
-    /// Whether an offset is looked up again (`OffsetFetcherUtils.handleListOffsetResponse`).
-    pub fn retries_list_offsets(self, error: ErrorCode) -> bool {
-        let is_final = matches!(
-            error,
-            ErrorCode::TopicAuthorizationFailed | ErrorCode::UnsupportedForMessageFormat
-        );
-        self == ClientEnvironment::Simulated || !is_final
+        let is_simulated = self == ClientEnvironment::Simulated;
+        match (api, error) {
+            // A new session replaces the one that the broker lacks.
+            (
+                Fetch,
+                Code::FetchSessionIdNotFound
+                | Code::InvalidFetchSessionEpoch
+                | Code::FetchSessionTopicIdError,
+            )
+            | (
+                ShareFetch,
+                Code::ShareSessionNotFound
+                | Code::InvalidShareSessionEpoch
+                | Code::ShareSessionLimitReached,
+            ) => true,
+            // The leader reads the group's state from a coordinator, and chooses the offset itself.
+            (
+                ShareFetch,
+                Code::CoordinatorNotAvailable
+                | Code::CoordinatorLoadInProgress
+                | Code::NotCoordinator
+                | Code::FencedStateEpoch
+                | Code::GroupIdNotFound
+                | Code::OffsetOutOfRange,
+            ) => true,
+
+            (ListOffsets, _) if is_simulated => true,
+            _ if is_simulated => is_retriable(error),
+
+            (_, Code::TopicAuthorizationFailed | Code::UnsupportedForMessageFormat) => false,
+            (ListOffsets | OffsetForLeaderEpoch, _) => true,
+            (Fetch | ShareFetch, Code::UnknownServerError | Code::InconsistentTopicId) => true,
+            // The broker cannot read its own log.
+            (Fetch | ShareFetch, Code::CorruptMessage) => false,
+            (Fetch | ShareFetch, _) => is_retriable(error),
+        }
     }
 }

@@ -94,7 +94,7 @@ impl ClusterIdentity {
 
 fn cluster_id(response: &Response) -> Option<&str> {
     let Response::Metadata(metadata) = response else { return None };
-    metadata.cluster_id.as_deref().filter(|id| !id.is_empty())
+    kafkarium_client::metadata::cluster_id(metadata)
 }
 
 #[cfg(test)]
@@ -111,9 +111,11 @@ mod tests {
         for (id, bootstrap_server, is_accepted) in [
             (None, Some(&server), true),
             (Some("advertised"), None, true),
+            (Some("redpanda.initializing"), Some(&server), true),
             (Some("staging"), Some(&server), true),
             (None, Some(&server), true),
             (Some(""), None, true),
+            (Some("redpanda.initializing"), None, true),
             (Some("production"), Some(&server), false),
             (Some("production"), None, false),
             (Some("staging"), None, true),

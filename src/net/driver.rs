@@ -94,7 +94,7 @@ pub struct TcpClientDriver<M> {
     auth_backoff: Option<(Instant, ClientRequestError)>,
     /// Bytes that came on connections that have ended.
     received_bytes: u64,
-    stall: StallDetector,
+    pub(crate) stall: StallDetector,
     last_step_at: Instant,
     /// Since when steps follow each other without a long pause.
     running_since: Instant,
@@ -239,10 +239,11 @@ impl<M: Client> TcpClientDriver<M> {
                 self.connections.get(&request.destination)?.activity.last_activity_ms(),
             );
             let since = request.sent_at.max(self.running_since).max(self.started_at + activity);
-            (now >= since + STALL_TIMEOUT).then(|| (since, self.describe_missing_response(request)))
+            (now >= since + self.stall.timeout)
+                .then(|| (since, self.describe_missing_response(request)))
         });
         let diverted =
-            self.diverted.values().find(|request| now >= request.sent_at + STALL_TIMEOUT);
+            self.diverted.values().find(|request| now >= request.sent_at + self.stall.timeout);
         let diverted = diverted.map(|request| (request.sent_at, request.wait_reason.clone()));
         if let Some((since, error)) = missing.or(diverted) {
             self.record_error(since, error);

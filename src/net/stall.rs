@@ -1,6 +1,6 @@
 //! Detects that a client is stalled: its requests keep failing, or get no response.
 //!
-//! Invariants: a failover of less than [`STALL_TIMEOUT`] is not reported. A stall reports each of
+//! Invariants: a failover that is shorter than the timeout is not reported. A stall reports each of
 //! its reasons once.
 
 use kafkarium_protocol::codec::Response;
@@ -20,12 +20,25 @@ const RECOVERY_TIME: Duration = Duration::from_millis(800);
 const REASONS_MAX: usize = 5;
 
 /// The present series of errors of a client.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct StallDetector {
+    /// How long a series lasts before it is reported.
+    pub(crate) timeout: Duration,
     /// When it began, and the time of its last error.
     series: Option<(Instant, Instant)>,
     reported: Vec<String>,
     last_error: Option<String>,
+}
+
+impl Default for StallDetector {
+    fn default() -> StallDetector {
+        StallDetector {
+            timeout: STALL_TIMEOUT,
+            series: None,
+            reported: Vec::new(),
+            last_error: None,
+        }
+    }
 }
 
 impl StallDetector {
@@ -48,7 +61,7 @@ impl StallDetector {
         self.series = Some((began_at, now));
         let error = self.last_error.insert(error);
 
-        if now < began_at + STALL_TIMEOUT
+        if now < began_at + self.timeout
             || self.reported.len() == REASONS_MAX
             || self.reported.contains(error)
         {

@@ -12,6 +12,7 @@ use crate::zookeeper::needs_zookeeper;
 use crate::{TcpClientDriver, scram_users, wall_ms};
 use kafkarium_admin::retry::send_read;
 use kafkarium_admin::{AdminError, BrokerResults, TopicLookup, Transport, permissions};
+use kafkarium_client::ClientEnvironment;
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
@@ -31,6 +32,10 @@ use tokio::runtime::Runtime;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The part of it after which a read is given up for the first time, so that a retry fits in.
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(4);
+/// The timeout of a change after one has timed out, just above the 10 s that a request gives a
+/// broker. Kafka's brokers wait for a frozen controller for 30 s, which a third attempt
+/// outlasts.
+const REPEATED_CHANGE_TIMEOUT: Duration = Duration::from_secs(11);
 /// The pause before the first request is repeated.
 const BOOTSTRAP_BACKOFF: Duration = Duration::from_millis(100);
 /// The pause after the timeout of a command, and the shortest one for a quota.
@@ -43,8 +48,12 @@ const NEW_TOPIC_TIMEOUT: Duration = Duration::from_secs(2);
 const NEW_TOPIC_INTERVAL: Duration = Duration::from_millis(10);
 /// The most brokers that are asked for metadata, beside those with a replica of a new topic.
 const ASKED_BROKERS_MAX: usize = 9;
-/// How long one command may repeat requests.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long requests may be repeated, unless the caller waits for a failover.
+pub const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for a command of the user. With Kafka's defaults a failover takes up to 14 s.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a command waits for a cluster that has answered before it reports for what.
+const WAIT_NOTICE_DELAY: Duration = Duration::from_secs(2);
 /// How long one command may wait for a quota: `default.api.timeout.ms` of Kafka's admin client.
 const QUOTA_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the first request is repeated.
@@ -65,20 +74,6 @@ fn brokers_request() -> Request {
 
 fn topic_request(name: &str) -> Request {
     ClientMetadataCache::build_request(Some(&[name.to_owned()]), false)
-}
-
-/// The topic in the response to [`topic_request`].
-fn read_topic(response: &Response) -> TopicLookup {
-    let Response::Metadata(metadata) = response else { return TopicLookup::Unknown };
-    let Some(topic) = metadata.topics.first() else { return TopicLookup::Unknown };
-    match ErrorCode::from_code(topic.error_code) {
-        ErrorCode::None => TopicLookup::Present {
-            id: TopicId(topic.topic_id),
-            partition_count: topic.partitions.len(),
-        },
-        ErrorCode::UnknownTopicOrPartition => TopicLookup::Absent,
-        _ => TopicLookup::Unknown,
-    }
 }
 
 /// Whether a request is a change, which a broker may hold for long. Metadata never is.
@@ -128,6 +123,8 @@ pub struct TcpTransport {
     failed: Option<DestinationBroker>,
     /// Whether a read has used up [`FIRST_READ_TIMEOUT`].
     has_timed_out: bool,
+    /// Whether a change has used up [`REQUEST_TIMEOUT`].
+    has_change_timed_out: bool,
 }
 
 impl TcpTransport {
@@ -154,6 +151,13 @@ impl TcpTransport {
         self
     }
 
+    /// This transport, changed to outlast a failover with Kafka's default timeouts. It still gives
+    /// up soon if no broker answers at all.
+    pub fn with_failover_timeout(mut self) -> TcpTransport {
+        self.timeout = FAILOVER_TIMEOUT;
+        self
+    }
+
     /// This transport, changed to wait without a time limit for the replacement of a failed broker.
     pub fn with_endless_retries(mut self) -> TcpTransport {
         self.timeout = RETRY_TIME_MIN;
@@ -174,7 +178,7 @@ impl TcpTransport {
             driver,
             runtime,
             started_at,
-            timeout: COMMAND_TIMEOUT,
+            timeout: RETRY_TIMEOUT,
             may_change: true,
             has_endless_retries: false,
             last_request,
@@ -182,6 +186,7 @@ impl TcpTransport {
             rotation: AddressRotation::default(),
             failed: None,
             has_timed_out: false,
+            has_change_timed_out: false,
         })
     }
 
@@ -305,7 +310,9 @@ impl TcpTransport {
         let receivers = Vec::from_iter(requests.iter().map(|(to, _)| *to));
         let has_change = requests.iter().any(|(_, request)| is_change(request));
         let uses_zookeeper = requests.iter().any(|(_, request)| needs_zookeeper(request));
-        let timeout = if has_change || (uses_zookeeper && self.driver.may_use_zookeeper) {
+        let timeout = if has_change && self.has_change_timed_out && !self.driver.may_use_zookeeper {
+            REPEATED_CHANGE_TIMEOUT
+        } else if has_change || (uses_zookeeper && self.driver.may_use_zookeeper) {
             REQUEST_TIMEOUT
         } else if self.has_timed_out {
             REQUEST_TIMEOUT - FIRST_READ_TIMEOUT
@@ -328,8 +335,9 @@ impl TcpTransport {
             if to == DestinationBroker::Any {
                 self.rotation.advance();
             }
-            if error.may_have_arrived {
-                self.has_timed_out |= sent_at.elapsed() >= timeout;
+            if error.may_have_arrived && sent_at.elapsed() >= timeout {
+                self.has_timed_out = true;
+                self.has_change_timed_out |= has_change;
             }
         }
         results
@@ -393,6 +401,9 @@ impl TcpTransport {
         // A broker may have closed a connection while nothing has read from it.
         self.runtime.block_on(self.driver.handle_ready_events());
         self.driver.rotation = self.rotation.clone();
+        if !self.driver.client.known_brokers.is_empty() {
+            self.driver.stall.timeout = WAIT_NOTICE_DELAY;
+        }
         self.driver.client.start(requests, timeout);
     }
 
@@ -443,6 +454,10 @@ impl Transport for TcpTransport {
             return Reply::failed(READ_ONLY_SCRAM_ERROR);
         }
         scram_users::run_credential_command(command, self)
+    }
+
+    fn environment(&self) -> ClientEnvironment {
+        ClientEnvironment::Tcp
     }
 
     fn wall_ms(&self) -> Option<i64> {
@@ -541,7 +556,7 @@ impl Transport for TcpTransport {
 
     fn look_up_topic(&mut self, name: &str) -> TopicLookup {
         let response = send_read(self, DestinationBroker::Any, topic_request(name));
-        response.as_ref().map_or(TopicLookup::Unknown, read_topic)
+        response.as_ref().map_or(TopicLookup::Unknown, TopicLookup::from_metadata)
     }
 
     fn wait_for_new_topic(&mut self, name: &str, id: TopicId, replicas: &[BrokerId]) {
@@ -552,7 +567,7 @@ impl Transport for TcpTransport {
         let mut behind =
             Vec::from_iter(brokers.into_iter().copied().map(DestinationBroker::Broker));
 
-        let is_behind = |response: Response| match read_topic(&response) {
+        let is_behind = |response: Response| match TopicLookup::from_metadata(&response) {
             TopicLookup::Present { id: known, .. } => known != id,
             found => found == TopicLookup::Absent,
         };

@@ -86,6 +86,7 @@ impl AnyConsumer {
                 group,
                 member_id(),
                 options.max_wait_ms,
+                options.environment,
             )));
         }
 
@@ -216,16 +217,13 @@ impl AnyConsumer {
     /// Whether it is a member without partitions, because others have them all.
     pub fn has_empty_assignment(&self) -> bool {
         match self {
-            AnyConsumer::Standalone(_) => false,
+            // The members of a share group share partitions, so each gets some in the end.
+            AnyConsumer::Standalone(_) | AnyConsumer::Share(_) => false,
             // Unknown until it has its assignment.
             AnyConsumer::Group(consumer) => {
                 consumer.member().owned_partitions_generation().is_some()
                     && consumer.member().owned_partitions().is_empty()
             }
-            AnyConsumer::Share(member) => member
-                .consumer()
-                .epoch_and_partition_count()
-                .is_some_and(|(_, partitions)| partitions == 0),
         }
     }
 
@@ -238,6 +236,12 @@ impl AnyConsumer {
         };
         if !has_coordinator {
             return Some(JobFailure::NoCoordinator(group.to_owned()));
+        }
+
+        if let AnyConsumer::Share(member) = self {
+            let has_partitions =
+                matches!(member.consumer().epoch_and_partition_count(), Some((_, 1..)));
+            return (!has_partitions).then(|| JobFailure::NoAssignment(group.to_owned()));
         }
 
         let AnyConsumer::Group(consumer) = self else { return None };

@@ -43,6 +43,8 @@ pub enum JobFailure {
     NoCoordinator(String),
     /// This group has not finished its rebalance.
     Rebalancing(String),
+    /// This share group has assigned no partition to the member.
+    NoAssignment(String),
     /// Records were deleted before the read reached them. The sentence names them.
     Gap(String),
     /// The sink cannot hold more records.

@@ -10,14 +10,44 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::share::{
     AcknowledgeType, AcquiredOffsetRange, ShareAckOutcome, ShareConsumer, ShareConsumerOptions,
 };
-use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
+use kafkarium_client::{
+    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
+};
 use kafkarium_command::AcknowledgeTypeArg;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
 /// About how many records it gets at once (`max.poll.records`).
 const MAX_RECORDS: i32 = 500;
+/// How many records a member asks for at first, if it adapts to its output.
+const FIRST_RECORDS: i32 = 10;
+/// Such a member asks for as many as its output takes in about this time, in milliseconds.
+const HOLD_TARGET_MS: u64 = 500;
 /// A request without a response has failed after this long, in milliseconds (`request.timeout.ms`).
 const REQUEST_TIMEOUT_MS: u64 = 30_000;
+
+/// How many records a member asks for, by how long its output has taken for the last ones.
+#[derive(Debug, Clone, Copy)]
+struct AdaptiveRecordLimit {
+    records: i32,
+    /// Since when it holds records, in milliseconds.
+    held_since_ms: Option<u64>,
+}
+
+impl AdaptiveRecordLimit {
+    /// Notes whether the member holds records, and returns the limit of its next request.
+    fn update(&mut self, now_ms: u64, has_records: bool) -> i32 {
+        if has_records {
+            self.held_since_ms.get_or_insert(now_ms);
+        } else if let Some(since_ms) = self.held_since_ms.take() {
+            // A pipe is fast until it is full, so the limit at most doubles.
+            let took_ms = (now_ms - since_ms).max(HOLD_TARGET_MS / 2);
+            let records = u64::from(self.records.unsigned_abs()) * HOLD_TARGET_MS / took_ms;
+            self.records = i32::try_from(records).unwrap_or(MAX_RECORDS).clamp(1, MAX_RECORDS);
+        }
+        self.records
+    }
+}
 
 /// A member of a share group that processes records in order and acknowledges each.
 #[derive(Debug, Clone)]
@@ -30,6 +60,10 @@ pub struct WorkloadShareConsumer {
     has_unconfirmed: bool,
     /// The first offset that it does not process, for each partition that has one.
     end_offsets: BTreeMap<i32, i64>,
+    /// `None` unless it adapts to its output.
+    record_limit: Option<AdaptiveRecordLimit>,
+    /// It has held a record for longer than its lock.
+    has_expired_lock: bool,
 }
 
 impl WorkloadShareConsumer {
@@ -39,6 +73,7 @@ impl WorkloadShareConsumer {
         group: &str,
         member_id: String,
         max_wait_ms: u32,
+        environment: ClientEnvironment,
     ) -> WorkloadShareConsumer {
         let options = ShareConsumerOptions {
             group: group.to_owned(),
@@ -48,6 +83,7 @@ impl WorkloadShareConsumer {
             request_timeout_ms: REQUEST_TIMEOUT_MS,
             max_records: MAX_RECORDS,
             keeps_records: true,
+            environment,
         };
         let consumer = ShareConsumer::new(options, 0);
         WorkloadShareConsumer {
@@ -56,7 +92,27 @@ impl WorkloadShareConsumer {
             taken: Vec::new(),
             has_unconfirmed: false,
             end_offsets: BTreeMap::new(),
+            record_limit: None,
+            has_expired_lock: false,
         }
+    }
+
+    /// Prepares it for an output that can block: it acquires only as many records as the output
+    /// takes soon, and renews their locks while they wait.
+    pub(crate) fn adapt_to_output(&mut self) {
+        self.consumer.enable_lock_renewal();
+        self.record_limit =
+            Some(AdaptiveRecordLimit { records: FIRST_RECORDS, held_since_ms: None });
+    }
+
+    /// See [`ShareConsumer::enable_end_confirmation`].
+    pub(crate) fn enable_end_confirmation(&mut self) {
+        self.consumer.enable_end_confirmation();
+    }
+
+    /// Whether it has held a record for longer than its lock, so that the record comes again.
+    pub(crate) fn has_expired_lock(&self) -> bool {
+        self.has_expired_lock
     }
 
     /// Sets how it acknowledges records from now on.
@@ -120,20 +176,37 @@ impl WorkloadShareConsumer {
         records
     }
 
+    /// The same, but it returns none only if no record is left: offsets can lack their records.
+    pub(crate) fn take_next_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
+        loop {
+            let taken_before = self.taken.len();
+            let records = self.take_records(limit);
+            if !records.is_empty() || self.taken.len() == taken_before {
+                return records;
+            }
+        }
+    }
+
     /// Acknowledges the last records that were taken.
     pub(crate) fn acknowledge_taken(&mut self) {
         for range in std::mem::take(&mut self.taken) {
-            self.consumer.acknowledge(&range, self.ack_type);
+            self.has_unconfirmed |= !self.consumer.acknowledge(&range, self.ack_type);
         }
         self.release_records_beyond_end();
 
-        let is_unconfirmed = |outcome: ShareAckOutcome| outcome != ShareAckOutcome::Stored;
-        self.has_unconfirmed |=
-            self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
+        self.collect_ack_results();
 
         // The consumer also lists these ranges as unacknowledged, so this second list is only
         // emptied.
         self.consumer.take_acquired_ranges();
+    }
+
+    /// Notes whether an acknowledgement is not confirmed. A released record comes again either way.
+    fn collect_ack_results(&mut self) {
+        self.has_unconfirmed |= self.consumer.take_ack_results().iter().any(|settled| {
+            settled.outcome != ShareAckOutcome::Stored
+                && settled.ack_type != AcknowledgeType::Release
+        });
     }
 
     /// A share fetch has no upper bound, so the last one of a partition acquires later records too.
@@ -161,7 +234,9 @@ impl WorkloadShareConsumer {
 
     /// Permanent errors since the last call.
     pub fn take_errors(&mut self) -> Vec<ConsumerError> {
-        self.consumer.take_unexpected_errors()
+        let mut errors = self.consumer.take_unexpected_errors();
+        errors.extend(self.consumer.take_refusal());
+        errors
     }
 
     /// Acknowledges the processed records, releases the others, and leaves its group.
@@ -172,12 +247,30 @@ impl WorkloadShareConsumer {
 
 impl Client for WorkloadShareConsumer {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
-        let has_records = !self.consumer.unacknowledged_ranges().is_empty();
+        let held = self.consumer.unacknowledged_ranges();
+        let has_records = !held.is_empty();
+        if let Some(limit) = &mut self.record_limit {
+            self.has_expired_lock |= held.iter().any(|range| now_ms >= range.locked_until_ms);
+            self.consumer.set_max_records(limit.update(now_ms, has_records));
+        }
+
         self.consumer.set_fetch_paused(has_records);
         self.consumer.poll(now_ms)
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         self.consumer.on_result(now_ms, call, result);
+        self.collect_ack_results();
+
+        // The records of a fast output are gone before the next poll.
+        if let Some(limit) = &mut self.record_limit
+            && !self.consumer.unacknowledged_ranges().is_empty()
+        {
+            limit.update(now_ms, true);
+        }
+    }
+
+    fn on_api_versions(&mut self, broker: BrokerId, versions: &BTreeMap<i16, (i16, i16)>) {
+        self.consumer.on_api_versions(broker, versions);
     }
 }

@@ -43,15 +43,29 @@ impl StallTimer {
             return;
         };
 
-        if matches!(response, Response::Fetch(_) | Response::ListOffsets(_)) {
-            for_each_failed_topic(response, |topic, _, partition, code| {
-                self.refusal = to_refusal(topic, partition, ErrorCode::from_code(code));
-            });
+        let (error, throttle_ms) = match response {
+            Response::Fetch(fetch) => (fetch.error, fetch.throttle_time_ms),
+            Response::ShareFetch(fetch) => {
+                (ErrorCode::from_code(fetch.error_code), fetch.throttle_time_ms)
+            }
+            Response::ListOffsets(_) => (ErrorCode::None, 0),
+            _ => return,
+        };
+        let until_ms = now_ms + u64::try_from(throttle_ms).unwrap_or(0);
+        self.throttled_until_ms = self.throttled_until_ms.max(until_ms);
+
+        if !error.is_none() {
+            self.refusal = to_refusal(response.api().name().to_owned(), error);
         }
-        if let Response::Fetch(fetch) = response {
-            let until_ms = now_ms + u64::try_from(fetch.throttle_time_ms).unwrap_or(0);
-            self.throttled_until_ms = self.throttled_until_ms.max(until_ms);
-        }
+        for_each_failed_topic(response, |topic, _, partition, code| {
+            let resource = match (topic, partition) {
+                (_, None) => topic.to_owned(),
+                // The response has only the id of the topic.
+                ("", Some(number)) => format!("partition {number}"),
+                (_, Some(number)) => format!("{topic}-{number}"),
+            };
+            self.refusal = to_refusal(resource, ErrorCode::from_code(code));
+        });
     }
 
     /// Why the read is stalled.
@@ -75,8 +89,8 @@ impl StallTimer {
     }
 }
 
-/// The error of a partition, unless it only means that the broker is not its leader.
-fn to_refusal(topic: &str, partition: Option<i32>, code: ErrorCode) -> Option<ConsumerError> {
+/// The error of a partition or a request, unless it only means that the broker is not its leader.
+fn to_refusal(resource: String, code: ErrorCode) -> Option<ConsumerError> {
     if matches!(
         code,
         ErrorCode::NotLeaderOrFollower
@@ -87,7 +101,6 @@ fn to_refusal(topic: &str, partition: Option<i32>, code: ErrorCode) -> Option<Co
         return None;
     }
 
-    let resource = format!("{topic}-{}", partition?);
     let message = format!("{resource}: {code}");
     Some(ConsumerError { kind: ConsumerErrorKind::Broker(code), resource: Some(resource), message })
 }

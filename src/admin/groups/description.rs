@@ -1,6 +1,6 @@
 //! A group and its members as `group describe` shows them, for every kind of group.
 
-use crate::format_if_known;
+use crate::{format_if_known, unknown_offsets_warning};
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_base::groups::{
     NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, member_label,
@@ -161,6 +161,12 @@ impl GroupReport {
         &self.group.protocol_type
     }
 
+    /// The names of the partitions whose leaders have not returned their ends.
+    pub fn partitions_without_end(&self) -> Vec<String> {
+        let unknown = self.partitions.iter().filter(|at| at.end.is_none());
+        unknown.map(|at| format!("{}-{}", at.topic, at.partition)).collect()
+    }
+
     /// Whether it is a share group.
     pub fn is_share(&self) -> bool {
         self.group.protocol_type == SHARE_GROUP_TYPE
@@ -243,6 +249,7 @@ impl GroupReport {
 
 impl From<GroupReport> for Reply {
     fn from(report: GroupReport) -> Reply {
-        Reply::success_with_data(report.to_text(), report.to_json())
+        let warning = unknown_offsets_warning("end and the lag", &report.partitions_without_end());
+        Reply::success_with_data(report.to_text(), report.to_json()).with_warnings(warning)
     }
 }

@@ -196,6 +196,7 @@ async fn drive(
     let mut signals = Signals::listen()?;
     signals.exit_if_blocked()?;
     let mut warnings = None;
+    let mut has_warned_of_repeats = false;
     let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
     let mut last_record_at = Instant::ZERO;
 
@@ -213,6 +214,10 @@ async fn drive(
         }
         print_group_events(driver.client.take_group_events(), consume);
         output::print_warnings(driver.client.take_gap_warning());
+        if !has_warned_of_repeats && let Some(warning) = driver.client.repeat_warning() {
+            has_warned_of_repeats = true;
+            output::print_warning(&warning);
+        }
 
         let job = &driver.client;
         let now = Instant::from_millis(driver.now_ms());

@@ -26,7 +26,7 @@ use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::cluster_identity::ClusterIdentity;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::connection_pool::ConnectionPool;
-use kafkarium_net::tcp_transport::TcpTransport;
+use kafkarium_net::tcp_transport::{RETRY_TIMEOUT, TcpTransport};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_workload::commands::format_auto_created;
@@ -402,7 +402,8 @@ impl ConnectionArgs {
 
     /// A transport to the cluster. Nothing is sent yet.
     pub(crate) fn open_transport(&self) -> Result<TcpTransport, CliError> {
-        TcpTransport::from_config(self.connection_config()?).map_err(CliError::internal)
+        let transport = TcpTransport::from_config(self.connection_config()?);
+        Ok(transport.map_err(CliError::internal)?.with_failover_timeout())
     }
 
     /// A transport that retries until a dead broker is replaced.
@@ -536,6 +537,8 @@ impl ConnectionArgs {
                     transport.release_connections();
                     self.warn_if_misspelt(UsedName::Topic(topic));
                     is_creating = true;
+                    // A cluster that creates no topics by itself never has it.
+                    transport.restart_timeout(RETRY_TIMEOUT);
                 }
                 // The topic is being created: this error means that it is not known yet.
                 ErrorCode::UnknownTopicOrPartition

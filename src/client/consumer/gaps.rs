@@ -2,13 +2,11 @@
 //!
 //! Compaction, aborted records, and records that were gone before the first fetch are no gap.
 
-use super::{Consumer, ConsumerPartitionFetchState, StartOffset};
-use crate::ClientEnvironment;
+use super::Consumer;
 use crate::metadata::TopicPartition;
-use kafkarium_protocol::codec::Response;
+
 use std::fmt;
 use std::ops::Range;
-use uuid::Uuid;
 
 /// The most gaps that a message names.
 const NAMED_GAPS_MAX: usize = 10;
@@ -73,13 +71,6 @@ impl Extend<ReadGap> for ReadGaps {
     }
 }
 
-/// The ids of the topics that have had a name.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct TopicIds {
-    current: Uuid,
-    previous: Option<Uuid>,
-}
-
 impl Consumer {
     /// The gaps since the last call, with `reports_gaps`.
     pub fn take_gaps(&mut self) -> Vec<ReadGap> {
@@ -108,50 +99,6 @@ impl Consumer {
     pub(super) fn mark_begun(&mut self, partition: &TopicPartition) {
         if self.options.reports_gaps && !self.begun.contains(partition) {
             self.begun.insert(partition.clone());
-        }
-    }
-
-    /// The id by which it fetches a topic, or nil. A fetch by name would return the records of a
-    /// later topic from the old position. The TCP driver restores the name of a single topic only.
-    pub(super) fn fetch_topic_id(&self, topic: &str) -> Uuid {
-        let can_use_id =
-            self.topics.len() == 1 && self.options.environment == ClientEnvironment::Tcp;
-        match self.topic_ids.get(topic) {
-            Some(ids) if can_use_id => ids.current,
-            _ => Uuid::nil(),
-        }
-    }
-
-    /// Whether metadata describes a topic that another one has replaced.
-    pub(super) fn has_replaced_topic(&self, response: &Response) -> bool {
-        let Response::Metadata(metadata) = response else { return false };
-        let is_replaced = |id| self.topic_ids.values().any(|ids| ids.previous == Some(id));
-        metadata.topics.iter().any(|topic| is_replaced(topic.topic_id))
-    }
-
-    /// Continues at the beginning of each topic whose id has changed.
-    pub(super) fn restart_recreated_topics(&mut self) {
-        for topic in &self.topics {
-            let Some(current) = self.metadata.topic_id(topic) else { continue };
-            let first = TopicIds { current, previous: None };
-            let ids = self.topic_ids.entry(topic.clone()).or_insert(first);
-            if ids.current == current {
-                continue;
-            }
-            *ids = TopicIds { current, previous: Some(ids.current) };
-            self.gaps.push(ReadGap::TopicRecreated(topic.clone()));
-
-            let existing = self.metadata.partitions(topic);
-            self.positions.retain(|at, _| at.topic != *topic || existing.contains(at));
-            self.searches.retain(|at, _| at.topic != *topic);
-            self.ends.retain(|at, _| at.topic != *topic);
-            self.begun.retain(|at| at.topic != *topic);
-
-            self.assignment_count += 1;
-            for (_, position) in self.positions.iter_mut().filter(|(at, _)| at.topic == *topic) {
-                *position =
-                    ConsumerPartitionFetchState::new(StartOffset::Earliest, self.assignment_count);
-            }
         }
     }
 }

@@ -18,6 +18,7 @@ mod gaps;
 pub mod last_records;
 mod local_start;
 mod preferred_replica;
+mod topic_ids;
 pub mod validation;
 
 pub use end_offsets::EndOffsetRule;
@@ -28,7 +29,7 @@ use crate::producer::is_retriable;
 use crate::throttle::ThrottleDeadlines;
 use crate::{
     Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
-    DestinationBroker, InFlightRequests,
+    DestinationBroker, InFlightRequests, ReadApi,
 };
 use empty_fetches::{
     EmptyFetches, REMOTE_MAX_WAIT_MS, is_conclusively_empty, unparsable_batch_error,
@@ -253,7 +254,7 @@ pub struct Consumer {
     ends: BTreeMap<TopicPartition, end_offsets::ListedEnd>,
     /// With `reports_gaps`, the partitions that it has begun to read, and the ids of its topics.
     begun: BTreeSet<TopicPartition>,
-    topic_ids: BTreeMap<String, gaps::TopicIds>,
+    topic_ids: BTreeMap<String, topic_ids::TopicIds>,
     gaps: Vec<ReadGap>,
     calls: InFlightRequests<ConsumerRequestKind>,
     fetching_from: BTreeSet<BrokerId>,
@@ -334,6 +335,7 @@ impl Consumer {
         self.needs_metadata |= self.metadata.leader(&partition).is_none();
         self.assignment_count += 1;
         self.searches.remove(&partition);
+        self.forget_previous_position(&partition);
         let fresh = ConsumerPartitionFetchState::new(start, self.assignment_count);
         self.positions.insert(
             partition,
@@ -344,6 +346,7 @@ impl Consumer {
     /// Revokes a partition. Drops its records that were fetched but not taken.
     pub fn revoke(&mut self, partition: &TopicPartition) {
         self.positions.remove(partition);
+        self.forget_previous_position(partition);
         self.searches.remove(partition);
         self.records.retain(|read| read.partition != *partition);
         self.batches.retain(|read| read.partition != *partition);
@@ -419,7 +422,7 @@ impl Consumer {
     /// Applies new metadata: notices topics that were recreated, reports missing topics and
     /// partitions, and starts to read new partitions.
     fn on_metadata(&mut self, now_ms: u64, response: &Response) {
-        if self.has_replaced_topic(response) {
+        if self.doubts_topic_ids(now_ms, response) {
             self.needs_metadata = true;
             self.has_stale_metadata = true;
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
@@ -578,7 +581,7 @@ impl Consumer {
                 self.detect_stale_metadata(&partition, error);
                 if error.is_none() {
                     offsets.insert(partition, part.offset);
-                } else if !self.options.environment.retries_list_offsets(error) {
+                } else if !self.options.environment.retries_read(ReadApi::ListOffsets, error) {
                     self.errors.push(ConsumerError::from_code(partition, error));
                 }
             }
@@ -768,6 +771,13 @@ impl Consumer {
         requested: &BTreeMap<TopicPartition, i64>,
         reply: ClientFetchResponse,
     ) {
+        if !reply.error.is_none() {
+            // The error is that of every partition, and the response names none.
+            for partition in requested.keys() {
+                self.on_fetch_error(now_ms, partition, None, reply.error);
+            }
+            return;
+        }
         let is_empty = is_conclusively_empty(&reply);
 
         for topic in reply.topics {
@@ -785,6 +795,7 @@ impl Consumer {
                     continue;
                 }
                 self.count_empty_fetch(now_ms, from, &partition, &part, is_empty);
+                self.note_topic_id_result(now_ms, &partition.topic, part.error);
 
                 let is_follower = self.is_from_follower(&partition, from);
                 let preferred = part.preferred_read_replica;
@@ -807,7 +818,9 @@ impl Consumer {
                     }
                     error => {
                         self.set_preferred_replica(now_ms, &partition, None);
-                        self.on_fetch_error(now_ms, &partition, &part, error);
+                        let hint =
+                            part.current_leader.and_then(|hint| Some((hint.broker?, hint.epoch)));
+                        self.on_fetch_error(now_ms, &partition, hint, error);
                     }
                 }
             }
@@ -834,10 +847,9 @@ impl Consumer {
         &mut self,
         now_ms: u64,
         partition: &TopicPartition,
-        part: &FetchReplyPartition,
+        leader_hint: Option<(BrokerId, i32)>,
         error: ErrorCode,
     ) {
-        let leader_hint = part.current_leader.and_then(|hint| Some((hint.broker?, hint.epoch)));
         let has_new_leader = match leader_hint {
             Some((leader, epoch)) => self.metadata.apply_leader_hint(partition, leader, epoch),
             None => false,
@@ -868,7 +880,7 @@ impl Consumer {
                     }
                 }
             }
-        } else if !self.options.environment.retries_fetch(error) {
+        } else if !self.options.environment.retries_read(ReadApi::Fetch, error) {
             self.errors.push(ConsumerError::from_code(partition, error));
         }
         position.not_before_ms = now_ms + RETRY_BACKOFF_MS;

@@ -481,3 +481,100 @@ fn an_old_message_format_is_an_error_and_is_not_skipped() {
     assert!(consumer.take_errors()[0].message.contains("v1 (Kafka 0.10) at offset 7"));
     assert_eq!(consumer.position(&partition()), Some((7, -1)));
 }
+
+/// A consumer that follows `t`, and a cluster in which the topic with id 7 has five records.
+struct TopicIdCase {
+    consumer: Consumer,
+    now_ms: u64,
+    /// The id in Metadata responses, for any broker and for one that the consumer has chosen.
+    reported_ids: (u128, u128),
+    served_id: u128,
+}
+
+impl TopicIdCase {
+    fn new() -> TopicIdCase {
+        let options = ConsumerOptions {
+            reports_gaps: true,
+            metadata_max_age_ms: 500,
+            ..starting_at(StartOffset::Earliest)
+        };
+        let consumer = Consumer::new(&["t".to_owned()], options);
+        TopicIdCase { consumer, now_ms: 0, reported_ids: (7, 7), served_id: 7 }
+    }
+
+    fn response_to(&self, call: &OutgoingClientRequest) -> Response {
+        let Request::Fetch(fetch) = &call.request else {
+            if let Request::ListOffsets(_) = call.request {
+                return listed_offset(0);
+            }
+            let Response::Metadata(mut response) = metadata(1, -1) else { unreachable!() };
+            let (of_any, of_chosen) = self.reported_ids;
+            let id = if call.to == DestinationBroker::Any { of_any } else { of_chosen };
+            response.topics[0].topic_id = uuid::Uuid::from_u128(id);
+            response.brokers =
+                vec![MetadataResponseBroker::default().with_node_id(WireBrokerId(1))];
+            return Response::Metadata(response);
+        };
+
+        if fetch.topics[0].topic_id.as_u128() != self.served_id {
+            return fetch_response(FetchReplyPartition::from_error(0, ErrorCode::UnknownTopicId));
+        }
+        let five = (0..5).fold(BatchBuilder::new(), |batch, _| batch.with_keyless_record(7, b"v"));
+        let records =
+            Vec::from_iter((fetch_offset(call) == 0).then(|| five.build().expect("a batch")));
+        fetch_response(FetchReplyPartition { high_watermark: 5, records, ..empty_part() })
+    }
+
+    /// Runs for ten seconds. Returns the numbers of the records and of the changes of the topic.
+    fn run(&mut self) -> (usize, usize) {
+        for _ in 0..100 {
+            self.now_ms += 100;
+            for call in self.consumer.poll(self.now_ms).requests {
+                let response = self.response_to(&call);
+                respond(&mut self.consumer, self.now_ms, &call, response);
+            }
+        }
+        (self.consumer.take_records().len(), self.consumer.take_gaps().len())
+    }
+}
+
+#[test]
+fn the_id_of_one_broker_does_not_replace_the_one_that_the_leader_serves() {
+    let mut case = TopicIdCase::new();
+    assert_eq!(case.run(), (5, 0));
+    case.reported_ids = (6, 7);
+    assert_eq!(case.run(), (0, 0));
+
+    case.served_id = 8;
+    case.reported_ids = (8, 7);
+    assert_eq!(case.run(), (5, 1), "the topic is created again, and one broker is behind");
+}
+
+#[test]
+fn a_consumer_returns_to_its_position_in_the_previous_topic() {
+    let mut case = TopicIdCase::new();
+    case.run();
+    case.reported_ids = (6, 6);
+    assert_eq!(case.run(), (0, 1));
+
+    case.reported_ids = (7, 7);
+    assert_eq!(case.run(), (0, 1));
+    assert_eq!(case.consumer.position(&partition()).map(|(next, _)| next), Some(5));
+}
+
+#[test]
+fn the_error_of_a_whole_fetch_response_is_retried_later_or_reported() {
+    for (error, is_reported) in
+        [(ErrorCode::UnknownServerError, false), (ErrorCode::InvalidRequest, true)]
+    {
+        let mut consumer = Consumer::new(&["t".to_owned()], starting_at(StartOffset::Offset(0)));
+        let call = only_request(&mut consumer, 0);
+        respond(&mut consumer, 0, &call, metadata(1, 1));
+        let call = only_request(&mut consumer, 0);
+        respond(&mut consumer, 0, &call, Response::Fetch(ClientFetchResponse::from_error(error)));
+
+        let codes = Vec::from_iter(consumer.take_errors().iter().filter_map(ConsumerError::code));
+        assert_eq!(codes, Vec::from_iter(is_reported.then_some(error)));
+        assert_eq!(consumer.poll(0).requests, [], "{error}");
+    }
+}

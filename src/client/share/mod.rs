@@ -10,13 +10,14 @@
 //!
 //! Not here: how long records are processed.
 
+mod renewal;
 mod responses;
 
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::{
-    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker,
-    InFlightRequests,
+    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
+    DestinationBroker, InFlightRequests,
 };
 use kafka_protocol::messages::{
     FindCoordinatorRequest, GroupId, ShareAcknowledgeRequest, ShareFetchRequest,
@@ -27,6 +28,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::newer_versions::{ACKNOWLEDGE_IS_RENEW_ACK, ACQUIRE_MODE};
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -36,9 +38,10 @@ const RETRY_BACKOFF_MS: u64 = 100;
 const MIN_BYTES: i32 = 1;
 /// The maximum size of a fetch response, in bytes.
 const MAX_BYTES: i32 = 1 << 20;
-/// After this many responses without records there are none: at first a leader still reads the
-/// group's state.
+/// After this many responses without records there are none.
 const EMPTY_RESPONSES_MAX: u32 = 3;
+/// The acquire mode in which `max_records` is exact, also within a batch (KIP-1206).
+const RECORD_LIMIT_MODE: i64 = 1;
 /// The epoch that ends a session or a membership.
 const FINAL_EPOCH: i32 = -1;
 
@@ -58,6 +61,8 @@ pub struct ShareConsumerOptions {
     pub max_records: i32,
     /// Whether the caller [takes](ShareConsumer::take_records) the records' content.
     pub keeps_records: bool,
+
+    pub environment: ClientEnvironment,
 }
 
 /// The type of an acknowledgement.
@@ -69,6 +74,8 @@ pub enum AcknowledgeType {
     Release = 2,
     /// The record must not be delivered again.
     Reject = 3,
+    /// The record is still being processed, so its lock starts again (KIP-1222).
+    Renew = 4,
 }
 
 /// Records that the member has acquired.
@@ -138,7 +145,12 @@ struct ShareConsumerSession {
     known: BTreeSet<TopicPartition>,
     is_in_flight: bool,
     not_before_ms: u64,
-    /// The number of consecutive responses without records.
+    /// The partitions that a response has had without an error. While a leader reads the group's
+    /// state of a partition, it leaves that out, as it does with one that has no records.
+    served: BTreeSet<TopicPartition>,
+    /// No lock is renewed before this time, because the leader has refused that.
+    renew_not_before_ms: u64,
+    /// The number of consecutive responses without records, errors and throttle.
     empty_responses: u32,
 }
 
@@ -166,6 +178,8 @@ pub struct ShareConsumer {
     /// Its last heartbeat got a response. Otherwise an assignment may be lost, and it requests a
     /// full response.
     has_heartbeat_response: bool,
+    /// When the heartbeat after its first one is due, which brings the partitions of a new group.
+    second_heartbeat_at_ms: Option<u64>,
     assigned: BTreeSet<(Uuid, i32)>,
     /// The partitions that it does not fetch any more, even if they are assigned.
     finished: BTreeSet<(Uuid, i32)>,
@@ -180,6 +194,17 @@ pub struct ShareConsumer {
     records: Vec<ConsumerRecord>,
     ack_results: Vec<CompletedShareAck>,
     errors: Vec<ConsumerError>,
+    /// The first error of a leader that a retry cannot solve.
+    refusal: Option<ConsumerError>,
+    /// Whether it acquires no more than `max_records`, and renews the locks of the records that it
+    /// holds. Brokers support both from Kafka 4.2 on.
+    renews_locks: bool,
+    /// Whether empty responses count only for partitions that their leader has served.
+    confirms_end: bool,
+    /// The brokers that can renew locks.
+    renewing_brokers: BTreeSet<BrokerId>,
+    /// How long a lock lasts, by the last response that states it, in milliseconds.
+    lock_ms: u64,
 }
 
 impl ShareConsumer {
@@ -198,6 +223,7 @@ impl ShareConsumer {
             epoch: 0,
             heartbeat_at_ms: 0,
             has_heartbeat_response: false,
+            second_heartbeat_at_ms: None,
             assigned: BTreeSet::new(),
             finished: BTreeSet::new(),
             sessions: BTreeMap::new(),
@@ -209,6 +235,11 @@ impl ShareConsumer {
             records: Vec::new(),
             ack_results: Vec::new(),
             errors: Vec::new(),
+            refusal: None,
+            renews_locks: false,
+            confirms_end: false,
+            renewing_brokers: BTreeSet::new(),
+            lock_ms: 0,
         }
     }
 
@@ -240,6 +271,22 @@ impl ShareConsumer {
         self.options.max_records = records;
     }
 
+    /// Makes it acquire exactly as many records, and renew their locks, where brokers can.
+    pub fn enable_lock_renewal(&mut self) {
+        self.renews_locks = true;
+    }
+
+    /// Makes it [drained](ShareConsumer::is_drained) only once each leader has shown that it serves
+    /// its partitions. That can take further sessions.
+    pub fn enable_end_confirmation(&mut self) {
+        self.confirms_end = true;
+    }
+
+    /// Whether it has no partitions, and the heartbeat that can bring the first ones is not due.
+    pub fn awaits_second_heartbeat(&self, now_ms: u64) -> bool {
+        self.assigned.is_empty() && self.second_heartbeat_at_ms.is_some_and(|at_ms| now_ms < at_ms)
+    }
+
     /// Whether it has found its coordinator.
     pub fn has_coordinator(&self) -> bool {
         self.coordinator.is_some()
@@ -269,9 +316,17 @@ impl ShareConsumer {
             return !self.assigned.is_empty() && self.assigned.is_subset(&self.finished);
         }
 
+        let by_leader = self.partitions_by_leader();
+        if self.assigned.is_empty() || self.lacks_leaders(&by_leader) {
+            return false;
+        }
+
         // After a failover, the empty responses of the new leader were about its other partitions.
-        self.partitions_by_leader().iter().all(|(leader, partitions)| {
-            self.sessions.get(leader).is_some_and(|session| partitions.is_subset(&session.known))
+        by_leader.iter().all(|(leader, partitions)| {
+            self.sessions.get(leader).is_some_and(|session| {
+                partitions.is_subset(&session.known)
+                    && (!self.confirms_end || partitions.is_subset(&session.served))
+            })
         })
     }
 
@@ -285,6 +340,11 @@ impl ShareConsumer {
         std::mem::take(&mut self.errors)
     }
 
+    /// An error of a leader that a retry cannot solve, such as a missing right.
+    pub fn take_refusal(&mut self) -> Option<ConsumerError> {
+        self.refusal.take()
+    }
+
     /// Records that it has acquired and not acknowledged.
     pub fn unacknowledged_ranges(&self) -> &[AcquiredOffsetRange] {
         &self.unacknowledged
@@ -295,13 +355,15 @@ impl ShareConsumer {
         self.is_fetch_paused = is_fetch_paused;
     }
 
-    /// Acknowledges records: a complete delivery, or a part of it.
-    pub fn acknowledge(&mut self, range: &AcquiredOffsetRange, ack_type: AcknowledgeType) {
+    /// Acknowledges records: a complete delivery, or a part of it. False if it holds them no more.
+    pub fn acknowledge(&mut self, range: &AcquiredOffsetRange, ack_type: AcknowledgeType) -> bool {
         let Some(index) = self.unacknowledged.iter().position(|held| is_part_of(range, held))
         else {
-            return;
+            return false;
         };
         let unacknowledged = self.unacknowledged.remove(index);
+        // The lock may have been renewed since the caller took the range.
+        let locked_until_ms = unacknowledged.locked_until_ms;
 
         if unacknowledged.first < range.first {
             self.unacknowledged
@@ -311,7 +373,9 @@ impl ShareConsumer {
             self.unacknowledged
                 .push(AcquiredOffsetRange { first: range.last + 1, ..unacknowledged });
         }
-        self.pending_acks.push((range.clone(), ack_type));
+        self.pending_acks
+            .push((AcquiredOffsetRange { locked_until_ms, ..range.clone() }, ack_type));
+        true
     }
 
     /// Ends without leaving the group: returns the results that were not taken yet.
@@ -448,12 +512,16 @@ impl ShareConsumer {
         by_leader
     }
 
+    /// Whether some unfinished partitions have no leader, or an unknown one.
+    fn lacks_leaders(&self, by_leader: &BTreeMap<BrokerId, BTreeSet<TopicPartition>>) -> bool {
+        let unfinished_count = self.assigned.difference(&self.finished).count();
+        by_leader.values().map(BTreeSet::len).sum::<usize>() < unfinished_count
+    }
+
     /// Fetches from each leader, and acknowledges its records.
     fn poll_sessions(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader = self.partitions_by_leader();
-        let unfinished_count = self.assigned.difference(&self.finished).count();
-        if by_leader.values().map(BTreeSet::len).sum::<usize>() < unfinished_count {
-            // Some partitions have no leader, or an unknown one.
+        if self.lacks_leaders(&by_leader) {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
         }
         for broker in self.sessions.keys().copied().collect::<Vec<_>>() {
@@ -486,6 +554,10 @@ impl ShareConsumer {
             }
 
             let number = session.number;
+            if !is_last && self.renew_locks_if_due(now_ms, output, broker) {
+                continue;
+            }
+
             let (acks, others): (Vec<PendingShareAck>, Vec<PendingShareAck>) =
                 std::mem::take(&mut self.pending_acks)
                     .into_iter()
@@ -496,8 +568,31 @@ impl ShareConsumer {
                     self.send_acknowledge(now_ms, output, broker, acks, is_last);
                 }
             } else {
+                if acks.is_empty() {
+                    self.restart_session_if_unserved(broker, &assigned);
+                }
                 self.send_fetch(now_ms, output, broker, acks, assigned);
             }
+        }
+    }
+
+    /// Begins a session anew if its responses stay empty and have not had every partition. Only the
+    /// first response of a session has the partitions without records.
+    fn restart_session_if_unserved(
+        &mut self,
+        broker: BrokerId,
+        assigned: &BTreeSet<TopicPartition>,
+    ) {
+        let Some(session) = self.sessions.get_mut(&broker) else { return };
+        session.served.retain(|partition| assigned.contains(partition));
+
+        if self.confirms_end
+            && session.empty_responses >= EMPTY_RESPONSES_MAX
+            && session.served.len() < assigned.len()
+            && self.unacknowledged.iter().all(|range| range.session != session.number)
+        {
+            session.epoch = 0;
+            session.known.clear();
         }
     }
 
@@ -534,7 +629,7 @@ impl ShareConsumer {
             self.drop_session_records(number);
         }
 
-        let request = ShareAcknowledgeRequest::default()
+        let mut request = ShareAcknowledgeRequest::default()
             .with_group_id(Some(self.wire_group_id()))
             .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(epoch)
@@ -557,6 +652,10 @@ impl ShareConsumer {
                     })
                     .collect(),
             );
+        if renewal::is_renewal(&acks) {
+            ACKNOWLEDGE_IS_RENEW_ACK.set_tagged_value(&mut request.unknown_tagged_fields, 1);
+        }
+
         let pending = ShareConsumerRequestKind::Session {
             broker,
             session: number,
@@ -615,7 +714,7 @@ impl ShareConsumer {
                 .with_topic_id(id_of(partition))
                 .with_partitions(vec![partition.partition])
         });
-        let request = ShareFetchRequest::default()
+        let mut request = ShareFetchRequest::default()
             .with_group_id(Some(self.wire_group_id()))
             .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(session.epoch)
@@ -634,6 +733,10 @@ impl ShareConsumer {
                     .collect(),
             )
             .with_forgotten_topics_data(forgotten.collect());
+        if self.renews_locks {
+            // An older broker ignores it, as every tagged field that it does not know.
+            ACQUIRE_MODE.set_tagged_value(&mut request.unknown_tagged_fields, RECORD_LIMIT_MODE);
+        }
 
         let session = self.sessions.get_mut(&broker).expect("just seen");
         session.is_in_flight = true;
@@ -694,6 +797,10 @@ impl ShareConsumer {
         outcome: impl Fn(&AcquiredOffsetRange) -> ShareAckOutcome,
     ) {
         for (acquired, ack_type) in acks {
+            if ack_type == AcknowledgeType::Renew {
+                continue;
+            }
+
             let outcome = match outcome(&acquired) {
                 // After the lock's expiry, Kafka also confirms records that other members have
                 // finished.
@@ -739,6 +846,7 @@ impl ShareConsumer {
                 self.epoch = response.member_epoch;
                 let interval_ms = u64::try_from(response.heartbeat_interval_ms).unwrap_or(0);
                 self.heartbeat_at_ms = now_ms + interval_ms.max(RETRY_BACKOFF_MS);
+                self.second_heartbeat_at_ms.get_or_insert(self.heartbeat_at_ms);
                 if let Some(assignment) = response.assignment {
                     let topics = assignment.topic_partitions.into_iter();
                     let ids = topics.flat_map(|topic| {
@@ -783,6 +891,10 @@ impl Client for ShareConsumer {
         self.refresh_metadata(now_ms, &mut output);
         self.send_heartbeat(now_ms, &mut output);
         output
+    }
+
+    fn on_api_versions(&mut self, broker: BrokerId, versions: &BTreeMap<i16, (i16, i16)>) {
+        self.note_renewal_support(broker, versions);
     }
 
     /// Applies the response to the request `call`, or prepares a retry after its failure.

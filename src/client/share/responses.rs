@@ -1,13 +1,14 @@
 //! Handles the responses of a share group's leaders: acquired records, and the results of
 //! acknowledgements.
 
+use super::renewal::is_renewal;
 use super::{
     AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckOutcome, ShareConsumer,
     ShareConsumerRequestKind, ShareConsumerSession,
 };
-use crate::ConsumerError;
 use crate::consumer::ConsumerRecord;
 use crate::metadata::TopicPartition;
+use crate::{ConsumerError, ReadApi};
 use kafka_protocol::messages::ShareFetchResponse;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::Response;
@@ -55,19 +56,23 @@ impl ShareConsumer {
                 });
                 let codes = codes.collect::<BTreeMap<_, _>>();
                 if response.error_code == 0 {
-                    let count_before = self.unacknowledged.len();
                     self.collect_acquired_records(now_ms, broker, number, requested_ms, &response);
-                    let is_empty = self.unacknowledged.len() == count_before;
-                    if let Some(session) = self.sessions.get_mut(&broker) {
-                        session.empty_responses =
-                            if is_empty { session.empty_responses + 1 } else { 0 };
-                    }
                 }
+                self.count_empty_response(broker, &response);
+                self.find_refusal(&response);
                 (ErrorCode::from_code(response.error_code), codes)
             }
             Some(_) => (ErrorCode::UnknownServerError, BTreeMap::new()),
         };
 
+        if is_renewal(&acks) {
+            let mut confirmed = acks.clone();
+            confirmed.retain(|(range, _)| {
+                error.is_none()
+                    && codes.get(&(range.topic_id, range.partition.partition)) == Some(&0)
+            });
+            self.on_renewal_response(now_ms, broker, requested_ms, &confirmed);
+        }
         self.complete_acks(now_ms, acks, |range| {
             let codes = codes
                 .get(&(range.topic_id, range.partition.partition))
@@ -104,6 +109,42 @@ impl ShareConsumer {
         }
     }
 
+    /// Counts a response as empty if it shows that the leader has no records for the member. One
+    /// with an error or a throttle time does not.
+    fn count_empty_response(&mut self, broker: BrokerId, response: &ShareFetchResponse) {
+        let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        let is_empty = response.error_code == 0
+            && response.throttle_time_ms == 0
+            && partitions.all(|one| one.error_code == 0 && one.acquired_records.is_empty());
+
+        if let Some(session) = self.sessions.get_mut(&broker) {
+            session.empty_responses =
+                if is_empty { session.empty_responses.saturating_add(1) } else { 0 };
+        }
+    }
+
+    /// Keeps the first error of a response or of its partitions that a retry cannot solve.
+    fn find_refusal(&mut self, response: &ShareFetchResponse) {
+        let is_final = |error: ErrorCode| {
+            !error.is_none() && !self.options.environment.retries_read(ReadApi::ShareFetch, error)
+        };
+
+        let error = ErrorCode::from_code(response.error_code);
+        if is_final(error) {
+            self.refusal.get_or_insert(ConsumerError::from_code(&self.options.group, error));
+        }
+        for topic in &response.responses {
+            let name = self.metadata.topic_name_by_id(topic.topic_id).unwrap_or("partition");
+            for fetched in &topic.partitions {
+                let error = ErrorCode::from_code(fetched.error_code);
+                if is_final(error) {
+                    let partition = TopicPartition::new(name, fetched.partition_index);
+                    self.refusal.get_or_insert(ConsumerError::from_code(partition, error));
+                }
+            }
+        }
+    }
+
     /// Records that a leader delivers again, since it has a new epoch: the member no longer has
     /// them from before.
     fn drop_redelivered(&mut self, now_ms: u64, redelivered: &AcquiredOffsetRange) {
@@ -131,10 +172,10 @@ impl ShareConsumer {
         requested_ms: u64,
         response: &ShareFetchResponse,
     ) {
-        // Clocks differ: the member certainly holds the records for nine tenths of the lock's
-        // duration.
-        let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or(0);
-        let locked_until_ms = requested_ms + lock_ms * 9 / 10;
+        if let Ok(lock_ms @ 1..) = u64::try_from(response.acquisition_lock_timeout_ms) {
+            self.lock_ms = lock_ms;
+        }
+        let locked_until_ms = self.lock_end_ms(requested_ms);
 
         for topic in &response.responses {
             let Some(name) = self.metadata.topic_name_by_id(topic.topic_id).map(str::to_owned)
@@ -145,7 +186,12 @@ impl ShareConsumer {
                 let partition = TopicPartition::new(&name, fetched.partition_index);
                 if fetched.error_code != 0 {
                     self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
-                    if let Some(session) = self.sessions.get_mut(&broker) {
+                }
+                if let Some(session) = self.sessions.get_mut(&broker) {
+                    if fetched.error_code == 0 {
+                        session.served.insert(partition.clone());
+                    } else {
+                        session.served.remove(&partition);
                         session.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                     }
                 }

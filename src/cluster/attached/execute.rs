@@ -298,7 +298,7 @@ impl AttachedCluster {
     /// Sends the admin requests of a command. The moves that it starts continue in the background.
     fn execute_admin_command(&self, command: &Command) -> AdminOutcome {
         let mut transport = match self.open_transport() {
-            Ok(transport) => transport,
+            Ok(transport) => transport.with_failover_timeout(),
             Err(error) => return Reply::failed(error.to_string()).into(),
         };
 

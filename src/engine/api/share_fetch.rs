@@ -112,6 +112,7 @@ fn start_fetch(
         max_records: i64::from(request.max_records),
         is_strict: ACQUIRE_MODE.get(&request.unknown_tagged_fields) == 1,
         batch_size: i64::from(request.batch_size.max(1)),
+        is_initial: epoch == INITIAL_EPOCH,
     };
 
     let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0);

@@ -132,6 +132,22 @@ impl SharePartitionManager {
                 acquired,
             });
         }
+
+        // The first response of a session also has the partitions without records, unless their
+        // state is still being read. Only that shows a member that it has missed none.
+        if limits.is_initial && results.is_empty() {
+            for id in order {
+                let partition = self.partitions.get(&SharePartitionKey::new(&member.0, id));
+                if partition.is_some_and(|one| matches!(one.phase, SharePartitionPhase::Active)) {
+                    results.push(ShareFetchResult {
+                        id,
+                        error: ErrorCode::None,
+                        records: Bytes::new(),
+                        acquired: Vec::new(),
+                    });
+                }
+            }
+        }
         Some(results)
     }
 

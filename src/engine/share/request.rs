@@ -32,6 +32,8 @@ pub struct ShareFetchLimits {
     pub is_strict: bool,
     /// How many records one entry in the response covers.
     pub batch_size: i64,
+    /// Whether the fetch begins its session.
+    pub is_initial: bool,
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -30,8 +30,9 @@ use kafkarium_command::{
     AutoOffsetReset, ConsumeOptions, Entrance, GroupMembershipArgs, GroupProtocolArg,
 };
 use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::records::{self, Record};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
@@ -50,6 +51,9 @@ const LAST_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 const FETCH_BYTES_MAX: u32 = 4 << 20;
 /// The same for a member of a group, which decodes a whole response at once.
 const GROUP_FETCH_BYTES_MAX: u32 = 1 << 20;
+
+/// How many records a member of a share group gives to a sink that has any room.
+const SHARE_RECORDS_PER_WRITE: usize = 8;
 
 /// When a read ends, unless it reaches its largest number of records first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -324,6 +328,12 @@ impl<K: RecordSink> ConsumeJob<K> {
         {
             member.limit_request_timeout(JOIN_TIMEOUT_MS);
         }
+        if let AnyConsumer::Share(member) = &mut consumer
+            && !options.is_simulated()
+        {
+            member.adapt_to_output();
+            member.enable_end_confirmation();
+        }
 
         ConsumeJob {
             sink,
@@ -391,6 +401,18 @@ impl<K: RecordSink> ConsumeJob<K> {
             return None;
         }
         std::mem::take(&mut self.gaps).to_text()
+    }
+
+    /// The warning that records of a share group come twice, once the lock of one has expired.
+    pub fn repeat_warning(&self) -> Option<String> {
+        let AnyConsumer::Share(member) = &self.consumer else { return None };
+        let group = self.options.membership.group.as_ref()?;
+        member.has_expired_lock().then(|| {
+            format!(
+                "{group}: records may be repeated, because they have waited for the output for \
+                 longer than their lock, and the broker has not renewed it"
+            )
+        })
     }
 
     /// Makes a simulated job ask the leaders for the end offsets, as every other job does.
@@ -714,8 +736,10 @@ impl<K: RecordSink> ConsumeJob<K> {
 
             let records = match &mut self.consumer {
                 AnyConsumer::Group(consumer) => consumer.pop_records(wanted.min(capacity)),
-                // A member of a share group acquires only a few records at a time.
-                other => other.take_records(wanted),
+                AnyConsumer::Share(member) => {
+                    member.take_next_records(wanted.min(capacity.max(SHARE_RECORDS_PER_WRITE)))
+                }
+                AnyConsumer::Standalone(_) => Vec::new(),
             };
             if records.is_empty() {
                 break;
@@ -861,8 +885,15 @@ impl<K: RecordSink> ConsumeJob<K> {
             Some(group) => self.consumer.group_wait(group),
             None => None,
         };
-        let is_expected = self.options.waits_for_rebalance
-            && matches!(of_group, Some(JobFailure::Rebalancing(_)));
+        let is_expected = match &self.consumer {
+            AnyConsumer::Share(member) => {
+                member.consumer().awaits_second_heartbeat(now.as_millis())
+            }
+            _ => {
+                self.options.waits_for_rebalance
+                    && matches!(of_group, Some(JobFailure::Rebalancing(_)))
+            }
+        };
         let stalled_for = self.stall.check(now.as_millis(), has_progress || is_expected);
         if stalled_for <= self.options.stall_timeout {
             return Continue(());
@@ -935,6 +966,12 @@ impl<K: RecordSink> Client for ConsumeJob<K> {
                 self.warnings.on_fetch(fetched, &self.options.consumer);
             }
             self.consumer.on_result(now_ms, call, result);
+        }
+    }
+
+    fn on_api_versions(&mut self, broker: BrokerId, versions: &BTreeMap<i16, (i16, i16)>) {
+        if let AnyConsumer::Share(member) = &mut self.consumer {
+            member.on_api_versions(broker, versions);
         }
     }
 }

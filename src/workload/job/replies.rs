@@ -35,6 +35,7 @@ impl JobFailure {
             JobFailure::Rebalancing(group) => {
                 format!("{group} still waits for its other members (REBALANCE_IN_PROGRESS)")
             }
+            JobFailure::NoAssignment(group) => format!("{group} has assigned no partition yet"),
             JobFailure::SinkFull => {
                 format!("{}: use --max, or `kafkarium consume`", REPLY_BYTES.refusal())
             }

@@ -10,6 +10,7 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest, ListOffsetsResponse,
 };
+use kafkarium_client::ReadApi;
 use kafkarium_client::consumer::empty_fetches::{
     EmptyFetches, REMOTE_MAX_WAIT_MS, is_conclusively_empty,
 };
@@ -298,10 +299,11 @@ impl TopicScanClient {
         error: ErrorCode,
     ) -> Option<&mut PartitionScan> {
         if !error.is_none() {
-            let is_retried = match asked {
-                ScanRequest::ListOffsets(_) => ClientEnvironment::Tcp.retries_list_offsets(error),
-                ScanRequest::Fetch(..) => ClientEnvironment::Tcp.retries_fetch(error),
+            let api = match asked {
+                ScanRequest::ListOffsets(_) => ReadApi::ListOffsets,
+                ScanRequest::Fetch(..) => ReadApi::Fetch,
             };
+            let is_retried = ClientEnvironment::Tcp.retries_read(api, error);
             let is_permanent = !is_retried && error != ErrorCode::OffsetOutOfRange;
             let backoff_ms = if is_permanent { ERROR_BACKOFF_MS } else { RETRY_BACKOFF_MS };
             self.not_before_ms.insert(broker, now_ms + backoff_ms);
@@ -354,11 +356,19 @@ impl TopicScanClient {
         asked: &BTreeMap<i32, ScanRequest>,
         response: &ClientFetchResponse,
     ) {
+        if !response.error.is_none() {
+            // The error is that of every partition, and the response names none.
+            for (number, request) in asked {
+                self.accept(now_ms, broker, (*number, *request), response.error);
+            }
+            return;
+        }
+
         let throttle_ms = u64::try_from(response.throttle_time_ms).unwrap_or(0);
         let had_room = is_conclusively_empty(response);
         let awaits_remote = had_room && self.scan.partitions.values().any(reads_remote_storage);
-        let is_retry = awaits_remote || !response.error.is_none();
-        let backoff_ms = if is_retry { throttle_ms.max(RETRY_BACKOFF_MS) } else { throttle_ms };
+        let backoff_ms =
+            if awaits_remote { throttle_ms.max(RETRY_BACKOFF_MS) } else { throttle_ms };
         self.not_before_ms.insert(broker, now_ms + backoff_ms);
 
         for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
