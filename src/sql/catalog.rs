@@ -5,11 +5,13 @@
 //! cannot be used together.
 
 use super::context::SqlContext;
+use super::name_clashes::{self, TOPIC_SCHEMA};
 use super::statement::{quote_identifier, sqlite_error_message};
 use super::{QueryError, csv_table, hints, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use kafkarium_base::spelling::most_similar_name;
 use kafkarium_net::tcp_transport::TcpTransport;
+use kafkarium_protocol::topic_names::validate_name;
 use kafkarium_workload::COMMAND_TIMEOUT;
 use rusqlite::{Connection, Error};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +21,11 @@ use std::sync::Arc;
 /// The prefix of SQLite's error message for an unknown table.
 const NO_SUCH_TABLE: &str = "no such table: ";
 
+/// Whether a name ends as that of a CSV file.
+fn has_table_extension(name: &str) -> bool {
+    name.ends_with(".csv") || name.ends_with(".tsv")
+}
+
 /// Resolves the table names of a query, and creates the tables on first use.
 pub(super) struct TableCatalog {
     transport: TcpTransport,
@@ -27,13 +34,22 @@ pub(super) struct TableCatalog {
     topics: Option<BTreeMap<String, TopicInfo>>,
     /// Topics that are tables by now.
     tables: BTreeSet<String>,
+    /// Topics that are tables in the schema `topic`, because a statement has named them with it.
+    qualified_tables: BTreeSet<String>,
     /// Whether a statement has run since the end offsets were requested.
     is_stale: bool,
 }
 
 impl TableCatalog {
     pub(crate) fn new(transport: TcpTransport, shared: Arc<SqlContext>) -> TableCatalog {
-        TableCatalog { transport, shared, topics: None, tables: BTreeSet::new(), is_stale: false }
+        TableCatalog {
+            transport,
+            shared,
+            topics: None,
+            tables: BTreeSet::new(),
+            qualified_tables: BTreeSet::new(),
+            is_stale: false,
+        }
     }
 
     /// The topics of the cluster.
@@ -56,6 +72,43 @@ impl TableCatalog {
     /// Topics that are tables by now.
     pub(crate) fn topic_tables(&self) -> &BTreeSet<String> {
         &self.tables
+    }
+
+    /// Whether a topic is a table by now, in either schema.
+    pub(crate) fn is_topic_table(&self, name: &str) -> bool {
+        self.tables.contains(name) || self.qualified_tables.contains(name)
+    }
+
+    /// The statements with the schema `topic` before each target of an insert that a file hides.
+    ///
+    /// # Errors
+    /// If it is unknown whether there is such a topic.
+    pub(crate) fn qualify_insert_targets(
+        &mut self,
+        db: &Connection,
+        sql: &str,
+    ) -> Result<String, QueryError> {
+        let mut qualified = sql.to_owned();
+        for (offset, name) in name_clashes::insert_targets(sql).into_iter().rev() {
+            if !Path::new(&name).is_file() || db.table_exists(Some("main"), name.as_str())? {
+                continue;
+            }
+
+            let is_topic = if has_table_extension(&name) {
+                // Work on files alone needs no cluster.
+                self.get_or_fetch_topics().is_ok_and(|topics| topics.contains_key(&name))
+            } else {
+                validate_name(&name).is_ok() && self.get_or_fetch_topics()?.contains_key(&name)
+            };
+            if is_topic {
+                qualified.insert_str(offset, &format!(" {TOPIC_SCHEMA}."));
+            } else {
+                self.shared.monitor.warn(format!(
+                    "{name} is a file and no topic, so the inserted rows are not saved"
+                ));
+            }
+        }
+        Ok(qualified)
     }
 
     /// The connection for requests.
@@ -84,11 +137,18 @@ impl TableCatalog {
             return system_vtab::add_table(db, name).map_err(QueryError::from);
         }
         if Path::new(name).is_file() {
-            return csv_table::load_csv(db, name, Path::new(name))
-                .map_err(|reason| format!("{name}: {reason}").into());
+            return self.load_file(db, name);
         }
         if self.get_or_fetch_topics()?.contains_key(name) {
             return self.create_topic_table(db, sql, name);
+        }
+
+        let topic = name.strip_prefix(TOPIC_SCHEMA).and_then(|rest| rest.strip_prefix('.'));
+        if let Some(topic) = topic
+            && !self.qualified_tables.contains(topic)
+            && self.get_or_fetch_topics()?.contains_key(topic)
+        {
+            return self.create_qualified_table(db, sql, topic);
         }
 
         let known = self
@@ -99,8 +159,50 @@ impl TableCatalog {
         let known: Vec<String> = known.collect();
         let nearest = most_similar_name(name, known.iter().map(String::as_str));
         let hint = nearest.map(|nearest| format!(": did you mean {nearest}?")).unwrap_or_default();
-        let kind = if name.ends_with(".csv") || name.ends_with(".tsv") { "file" } else { "topic" };
+        let kind = if has_table_extension(name) { "file" } else { "topic" };
         Err(format!("there is no {kind} {name}{hint}").into())
+    }
+
+    /// Creates the table of a file, and warns if that hides a topic.
+    fn load_file(&mut self, db: &Connection, name: &str) -> Result<(), QueryError> {
+        // A query of CSV files alone does not wait for a cluster.
+        let may_be_topic =
+            validate_name(name).is_ok() && (!has_table_extension(name) || self.topics.is_some());
+        if may_be_topic && self.get_or_fetch_topics().is_ok_and(|topics| topics.contains_key(name))
+        {
+            self.shared.monitor.warn(format!(
+                "{name} is a file and a topic, and the query reads the file: write './{name}' for \
+                 the file, or {TOPIC_SCHEMA}.{} for the topic",
+                quote_identifier(name)
+            ));
+        }
+
+        csv_table::load_csv(db, name, Path::new(name))
+            .map_err(|reason| format!("{name}: {reason}").into())
+    }
+
+    /// Creates the table `topic.NAME`, which is the topic even if a file has its name.
+    fn create_qualified_table(
+        &mut self,
+        db: &Connection,
+        sql: &str,
+        name: &str,
+    ) -> Result<(), QueryError> {
+        // SQLite looks for a bare name in every schema, so the file has to be there first.
+        if Path::new(name).is_file()
+            && name_clashes::reads_bare_name(sql, name)
+            && !db.table_exists(None, name)?
+        {
+            self.load_file(db, name)?;
+        }
+
+        if self.qualified_tables.is_empty() {
+            db.execute_batch(&format!("attach ':memory:' as {TOPIC_SCHEMA}"))?;
+        }
+        self.qualified_tables.insert(name.to_owned());
+        let table = quote_identifier(name);
+        db.execute_batch(&format!("create virtual table {TOPIC_SCHEMA}.{table} using topic"))?;
+        Ok(self.fetch_offsets(&[name.to_owned()])?)
     }
 
     /// Requests the offsets of a topic, and creates its virtual table. Fails if SQLite would
@@ -144,7 +246,7 @@ impl TableCatalog {
     /// # Errors
     /// If a leader does not return them.
     pub(crate) fn refresh_offsets(&mut self) -> Result<(), String> {
-        let names: Vec<String> = self.tables.iter().cloned().collect();
+        let names: Vec<String> = self.tables.union(&self.qualified_tables).cloned().collect();
         let is_stale = std::mem::replace(&mut self.is_stale, true);
         if names.is_empty() || !is_stale { Ok(()) } else { self.fetch_offsets(&names) }
     }

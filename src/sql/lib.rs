@@ -31,6 +31,7 @@ mod json_index;
 mod json_operators;
 mod math;
 mod monitor;
+mod name_clashes;
 mod projection;
 mod range;
 pub mod repeating_query;
@@ -158,8 +159,9 @@ impl SqlSession {
             .enable_all()
             .build()
             .map_err(failed)?;
-        let transport = TcpTransport::from_config(config.clone()).map_err(failed)?;
-        let system_tables = Arc::new(SystemTableCache::new(config.clone()));
+        let transport =
+            TcpTransport::from_config(config.clone()).map_err(failed)?.with_failover_timeout();
+        let system_tables = Arc::new(SystemTableCache::new(config.clone(), Arc::clone(&monitor)));
         let shared = Arc::new(SqlContext::new(config, runtime.handle().clone(), decoder, monitor));
 
         let open = || {
@@ -227,6 +229,7 @@ impl SqlSession {
         rows: &mut dyn RowSink,
         may_run: fn(&Statement<'_>) -> bool,
     ) -> Result<(), QueryError> {
+        let sql = &self.catalog.qualify_insert_targets(&self.db, sql)?;
         let mut batch = Batch::new(&self.db, sql);
         while !self.shared.monitor.is_result_partial() {
             self.system_tables.clear();

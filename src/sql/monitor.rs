@@ -6,6 +6,9 @@ use kafkarium_client::consumer::{ReadGap, ReadGaps};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+/// The most warnings that wait for their report.
+const WARNINGS_MAX: usize = 20;
+
 /// The progress counters and the cancellation flag of a running query.
 #[derive(Debug, Default)]
 pub struct SqlQueryProgressHandle {
@@ -25,6 +28,8 @@ pub struct SqlQueryProgressHandle {
     is_partial: AtomicBool,
     /// The gaps that are not reported yet.
     gaps: Mutex<ReadGaps>,
+    /// The warnings that are not reported yet, each once.
+    warnings: Mutex<Vec<String>>,
 }
 
 /// The progress of a query.
@@ -79,6 +84,18 @@ impl SqlQueryProgressHandle {
     /// A sentence about the records that were deleted before they were read, since the last call.
     pub fn take_gaps(&self) -> Option<String> {
         std::mem::take(&mut *lock_unpoisoned(&self.gaps)).to_text()
+    }
+
+    /// Where the result may differ from what its user expects, since the last call.
+    pub fn take_warnings(&self) -> Vec<String> {
+        std::mem::take(&mut *lock_unpoisoned(&self.warnings))
+    }
+
+    pub(super) fn warn(&self, warning: String) {
+        let mut warnings = lock_unpoisoned(&self.warnings);
+        if warnings.len() < WARNINGS_MAX && !warnings.contains(&warning) {
+            warnings.push(warning);
+        }
     }
 
     pub(super) fn add_gaps(&self, gaps: Vec<ReadGap>) {

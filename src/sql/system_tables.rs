@@ -16,6 +16,8 @@ pub(super) struct SystemTableSources<'a> {
     pub transport: &'a mut dyn Transport,
     /// The source of its events.
     pub events: &'a EventRowsFn,
+    /// The names of the partitions whose offsets are null, because their leaders have not answered.
+    pub unknown_partitions: Vec<String>,
 }
 
 /// A table: its name, its columns as the responses name them, and its source.
@@ -50,7 +52,7 @@ pub(super) const TABLES: [SystemTable; 5] = [
             "high_watermark",
         ],
         filter_column: Some("topic"),
-        fetch_rows: |from, only| fetch_partition_rows(from.transport, only),
+        fetch_rows: |from, only| fetch_partition_rows(from, only),
     },
     SystemTable {
         name: "kafkarium_groups",
@@ -66,7 +68,7 @@ pub(super) const TABLES: [SystemTable; 5] = [
             "member",
         ],
         filter_column: Some("name"),
-        fetch_rows: |from, only| fetch_group_rows(from.transport, only),
+        fetch_rows: |from, only| fetch_group_rows(from, only),
     },
     SystemTable {
         name: "kafkarium_settings",
@@ -102,12 +104,16 @@ fn is_needed(name: &str, filter: Option<&str>) -> bool {
 }
 
 fn fetch_partition_rows(
-    transport: &mut dyn Transport,
+    SystemTableSources { transport, unknown_partitions, .. }: &mut SystemTableSources<'_>,
     filter: Option<&str>,
 ) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for topic in queries::topics(transport)?.iter().filter(|topic| is_needed(&topic.name, filter)) {
-        for partition in queries::topic(&topic.name, transport)?.partitions {
+    for topic in queries::topics(*transport)?.iter().filter(|topic| is_needed(&topic.name, filter))
+    {
+        let description = queries::topic(&topic.name, *transport)?;
+        unknown_partitions.extend(description.partitions_without_offsets());
+
+        for partition in description.partitions {
             rows.push(json!({
                 "topic": topic.name,
                 "partition": partition.number,
@@ -126,13 +132,14 @@ fn fetch_partition_rows(
 
 /// A row for each partition of each group, or only of the group that `filter` names.
 fn fetch_group_rows(
-    transport: &mut dyn Transport,
+    SystemTableSources { transport, unknown_partitions, .. }: &mut SystemTableSources<'_>,
     filter: Option<&str>,
 ) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for listed in queries::groups(transport)?.iter().filter(|group| is_needed(&group.name, filter))
+    for listed in queries::groups(*transport)?.iter().filter(|group| is_needed(&group.name, filter))
     {
-        let group = queries::group(&listed.name, transport)?;
+        let group = queries::group(&listed.name, *transport)?;
+        unknown_partitions.extend(group.partitions_without_end());
 
         // A group that has committed nothing has one row, without a partition.
         for index in 0..group.partitions.len().max(1) {

@@ -5,10 +5,13 @@
 //! requests all at once.
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
+use super::SqlQueryProgressHandle;
 use super::lock_unpoisoned;
 use super::system_tables::{EventRowsFn, SystemTable, SystemTableSources, TABLES};
+use kafkarium_admin::unknown_offsets_warning;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
+use kafkarium_workload::COMMAND_TIMEOUT;
 use rusqlite::types::{Null, Value as Cell};
 use rusqlite::vtab::{
     Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection,
@@ -33,6 +36,7 @@ type JsonRows = Arc<Vec<Value>>;
 /// Fetches the rows of system tables, and caches them for one statement.
 pub(super) struct SystemTableCache {
     config: ConnectionConfig,
+    monitor: Arc<SqlQueryProgressHandle>,
     event_source: Mutex<EventRowsFn>,
     connection: Mutex<Option<TcpTransport>>,
     /// The cached rows, by table and filter value.
@@ -46,11 +50,15 @@ impl fmt::Debug for SystemTableCache {
 }
 
 impl SystemTableCache {
-    pub(crate) fn new(config: ConnectionConfig) -> SystemTableCache {
+    pub(crate) fn new(
+        config: ConnectionConfig,
+        monitor: Arc<SqlQueryProgressHandle>,
+    ) -> SystemTableCache {
         let event_source: EventRowsFn =
             Arc::new(|_| Err("kafkarium_facts: no console has recorded this cluster".to_owned()));
         SystemTableCache {
             config,
+            monitor,
             event_source: Mutex::new(event_source),
             connection: Mutex::default(),
             responses: Mutex::default(),
@@ -94,10 +102,19 @@ impl SystemTableCache {
         }
         let transport = connection.as_mut().expect("just opened");
 
-        let rows = Arc::new((table.fetch_rows)(
-            &mut SystemTableSources { transport, events: &lock_unpoisoned(&self.event_source) },
-            filter_value.as_deref(),
-        )?);
+        transport.restart_timeout(COMMAND_TIMEOUT);
+
+        let events = &lock_unpoisoned(&self.event_source);
+        let mut sources = SystemTableSources { transport, events, unknown_partitions: Vec::new() };
+        let rows = Arc::new((table.fetch_rows)(&mut sources, filter_value.as_deref())?);
+
+        let mut unknown = sources.unknown_partitions;
+        unknown.sort();
+        unknown.dedup();
+        if let Some(warning) = unknown_offsets_warning("offsets", &unknown) {
+            self.monitor.warn(format!("{} has nulls: {warning}", table.name));
+        }
+
         responses.insert((table.name, filter_value), Arc::clone(&rows));
         Ok(rows)
     }

@@ -57,6 +57,7 @@ impl SqlSession {
         reset: OffsetResetStrategy,
         on_progress: &mut dyn FnMut(StreamQueryProgress, Option<&str>),
     ) -> Result<StreamQueryProgress, QueryError> {
+        let sql = &self.catalog.qualify_insert_targets(&self.db, sql)?;
         let mut plan = self.plan_continuous(sql)?;
         self.shared.begin_statement(sql);
         let mut statement = self.db.prepare(sql)?;
@@ -173,7 +174,7 @@ impl SqlSession {
         }
 
         let named = checks::referenced_tables(&mut self.db, sql)?;
-        let is_topic = |name: &&String| self.catalog.topic_tables().contains(*name);
+        let is_topic = |name: &&String| self.catalog.is_topic_table(name);
         let is_single_insert = named.written.len() == 1 && !named.modifies_rows;
         let target = if is_single_insert { named.written.iter().find(is_topic) } else { None };
         let Some(target) = target else {
@@ -195,6 +196,9 @@ impl SqlSession {
 
         let mut lookups = Vec::new();
         for name in topics.iter().filter(|name| *name != stream) {
+            if !self.catalog.topic_tables().contains(name) {
+                return reject(format!("{name} can be looked up only where no file has its name"));
+            }
             self.db.execute_batch(&format!("drop table temp.{}", quote_identifier(name)))?;
             lookups.push(CompactedTopicTable::create_and_load(&self.db, &self.shared, name)?);
         }

@@ -3,8 +3,9 @@
 use super::records::Shell;
 use crate::support::child_process::ChildProcess;
 use crate::support::runner::{Ended, RunToEnd};
-use crate::support::{assert_contains, eventually};
+use crate::support::{ServerProcess, assert_contains, eventually};
 use rustix::process::Signal;
+use std::fs::{self, File};
 
 /// Starts a command, and returns once it has written to its pipe, which is not read yet.
 fn start_reading(shell: &Shell, line: &str) -> ChildProcess {
@@ -95,4 +96,119 @@ fn a_member_of_a_share_group_leaves_the_records_after_its_first_end_to_the_next(
     let ended = Ended::from(member.wait_output());
     assert_eq!((ended.code, ended.stdout.lines().count()), (Some(0), 600), "{}", ended.stderr);
     assert_eq!(shell.run(line, "").stdout, "late\n");
+}
+
+const SHARE_READ: &str = "consume jobs --group crew --protocol share";
+
+/// A cluster with 200 records of 1,000 bytes in `jobs`, which the share group `crew` reads from the
+/// start.
+fn shell_with_jobs(group_settings: &str) -> Shell {
+    let shell = Shell(ServerProcess::start(&[
+        "--durability=memory",
+        "--set=group.share.min.record.lock.duration.ms=1000",
+        "--set=group.share.max.heartbeat.interval.ms=15000",
+    ]));
+    shell.0.ctl("topic create jobs --partitions 1");
+    shell.0.ctl(&format!(
+        "config alter group crew --set share.auto.offset.reset=earliest {group_settings}"
+    ));
+    shell.run("produce jobs --count 200 --size 1000", "");
+    shell
+}
+
+#[test]
+fn the_first_read_of_a_share_group_waits_for_the_heartbeat_with_its_partitions() {
+    let shell = shell_with_jobs("--set share.heartbeat.interval.ms=7000");
+    assert_eq!(shell.run(SHARE_READ, "").stdout.lines().count(), 200);
+}
+
+#[test]
+fn an_error_of_a_share_fetch_is_retried_or_reported() {
+    let shell = shell_with_jobs("");
+    shell.0.ctl("fail ShareFetch KAFKA_STORAGE_ERROR --count 8");
+    assert_eq!(shell.run(SHARE_READ, "").stdout.lines().count(), 200);
+
+    shell.0.ctl("fail ShareFetch TOPIC_AUTHORIZATION_FAILED --count 8");
+    let ended = shell.command(SHARE_READ).run_to_end();
+    assert_eq!(ended.code, Some(1), "{ended:?}");
+    assert_contains(&ended.stderr, "TOPIC_AUTHORIZATION_FAILED");
+}
+
+#[test]
+fn a_member_of_a_share_group_renews_its_locks_behind_a_full_pipe() {
+    let shell = shell_with_jobs("--set share.record.lock.duration.ms=4000");
+    let member = start_reading(&shell, SHARE_READ);
+    // Only renewals follow the few acknowledgements that fill the pipe, and these outlast a lock.
+    shell.0.ctl("wait requests kafkarium ShareAcknowledge >= 8 --within 60s");
+
+    let ended = Ended::from(member.wait_output());
+    assert_eq!((ended.code, ended.stdout.lines().count()), (Some(0), 200), "{}", ended.stderr);
+    assert!(!ended.stderr.contains("repeated"), "{}", ended.stderr);
+}
+
+#[test]
+fn a_member_of_a_share_group_warns_of_repeats_if_it_may_not_renew_its_locks() {
+    let shell = shell_with_jobs(
+        "--set share.record.lock.duration.ms=1000 --set share.renew.acknowledge.enable=false",
+    );
+    let errors = shell.0.folder().join("errors");
+    let file = File::create(&errors).expect("a file");
+    let _member = ChildProcess::spawn(shell.command(SHARE_READ).stderr(file));
+
+    eventually("the warning", || {
+        fs::read_to_string(&errors).ok().filter(|text| text.contains("records may be repeated"))
+    });
+}
+
+#[test]
+fn an_insert_goes_to_the_topic_and_a_query_names_both_meanings_of_a_file() {
+    let shell = Shell::new();
+    fs::write(shell.0.folder().join("t"), "key,value\na,1\nb,2\n").expect("a file");
+    let sql = |statements: &str| shell.run(&format!("sql -o csv \"{statements}\""), "");
+
+    let both = sql("select count(*) from t; insert into t (key, value) values ('x', 'y')");
+    assert_eq!(both.stdout.lines().last(), Some("2"));
+    assert_contains(&both.stderr, "write './t' for the file, or topic.\"t\" for the topic");
+    sql("insert into t (key, value) select key, value from t");
+    assert_eq!(shell.run("consume t", "").stdout, "y\n1\n2\n");
+
+    for (table, count) in [("'./t'", "2"), ("topic.t", "3")] {
+        let ended = sql(&format!("select count(*) from {table}"));
+        assert_eq!(ended.stdout.lines().last(), Some(count));
+        assert!(!ended.stderr.contains("a file and a topic"), "{}", ended.stderr);
+    }
+    assert_contains(&sql("insert into numbers values (1)").stderr, "are not saved");
+}
+
+#[test]
+fn a_share_group_is_not_at_its_end_while_the_leader_cannot_read_its_state() {
+    let shell = Shell(ServerProcess::start(&[
+        "--dedicated-controllers=1",
+        "--set=share.coordinator.state.topic.num.partitions=1",
+    ]));
+    shell.0.ctl("topic create jobs --assignment 1:2:3");
+    shell.0.ctl("config alter group crew --set share.auto.offset.reset=earliest");
+    shell.run("produce jobs --count 50", "");
+    shell.run(&format!("{SHARE_READ} --max 1"), "");
+
+    // The next leader of `jobs` needs the coordinator of the state, which it does not reach.
+    shell.0.ctl("reassign start __share_group_state-0 --to 3,1,2");
+    shell.0.ctl("reassign start jobs-0 --to 2,1,3");
+    eventually("new leaders", || {
+        drop(shell.0.try_ctl("elect preferred"));
+        shell.0.try_ctl("expect leader __share_group_state-0 = 3").ok()?;
+        shell.0.try_ctl("expect leader jobs-0 = 2").ok()
+    });
+    shell.0.ctl("link cut 2 3");
+
+    let fetches = |shell: &Shell, count: u32| {
+        shell.0.try_ctl(&format!("expect requests kafkarium ShareFetch >= {count}")).is_ok()
+    };
+    let before = (1..).find(|count| !fetches(&shell, *count)).expect("a count");
+    let member = ChildProcess::spawn(&mut shell.command(SHARE_READ));
+    shell.0.ctl(&format!("wait requests kafkarium ShareFetch >= {} --within 60s", before + 6));
+    shell.0.ctl("heal");
+
+    let ended = Ended::from(member.wait_output());
+    assert_eq!((ended.code, ended.stdout.lines().count()), (Some(0), 49), "{}", ended.stderr);
 }

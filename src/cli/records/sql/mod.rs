@@ -195,6 +195,7 @@ impl SqlArgs {
         };
         let mut on_progress = |progress: StreamQueryProgress, error: Option<&str>| {
             output::print_warnings(monitor.take_gaps());
+            output::print_warnings(monitor.take_warnings());
             if let Some(reason) = error {
                 output::print_notice(&format!(
                     "{group}: {reason}; beginning again from what is committed."
@@ -205,9 +206,9 @@ impl SqlArgs {
             }
         };
 
-        let ended = session
-            .run_continuous(sql, &group, reset, &mut on_progress)
-            .map_err(|error| self.to_cli_error(error))?;
+        let ended = session.run_continuous(sql, &group, reset, &mut on_progress);
+        output::print_warnings(monitor.take_warnings());
+        let ended = ended.map_err(|error| self.to_cli_error(error))?;
         output::print_notice(&describe(ended));
         Ok(())
     }
@@ -272,6 +273,7 @@ fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
 
 /// Prints notes about a result.
 fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
+    output::print_warnings(monitor.take_warnings());
     if let (values, not_json @ 1..) = monitor.checked_and_non_json_counts() {
         let (is, them) = if not_json == 1 { ("is", "it") } else { ("are", "them") };
         let some = format_counted_noun(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
