@@ -32,10 +32,6 @@ use tokio::runtime::Runtime;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The part of it after which a read is given up for the first time, so that a retry fits in.
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(4);
-/// The timeout of a change after one has timed out, just above the 10 s that a request gives a
-/// broker. Kafka's brokers wait for a frozen controller for 30 s, which a third attempt
-/// outlasts.
-const REPEATED_CHANGE_TIMEOUT: Duration = Duration::from_secs(11);
 /// The pause before the first request is repeated.
 const BOOTSTRAP_BACKOFF: Duration = Duration::from_millis(100);
 /// The pause after the timeout of a command, and the shortest one for a quota.
@@ -123,8 +119,6 @@ pub struct TcpTransport {
     failed: Option<DestinationBroker>,
     /// Whether a read has used up [`FIRST_READ_TIMEOUT`].
     has_timed_out: bool,
-    /// Whether a change has used up [`REQUEST_TIMEOUT`].
-    has_change_timed_out: bool,
 }
 
 impl TcpTransport {
@@ -186,7 +180,6 @@ impl TcpTransport {
             rotation: AddressRotation::default(),
             failed: None,
             has_timed_out: false,
-            has_change_timed_out: false,
         })
     }
 
@@ -310,9 +303,7 @@ impl TcpTransport {
         let receivers = Vec::from_iter(requests.iter().map(|(to, _)| *to));
         let has_change = requests.iter().any(|(_, request)| is_change(request));
         let uses_zookeeper = requests.iter().any(|(_, request)| needs_zookeeper(request));
-        let timeout = if has_change && self.has_change_timed_out && !self.driver.may_use_zookeeper {
-            REPEATED_CHANGE_TIMEOUT
-        } else if has_change || (uses_zookeeper && self.driver.may_use_zookeeper) {
+        let timeout = if has_change || (uses_zookeeper && self.driver.may_use_zookeeper) {
             REQUEST_TIMEOUT
         } else if self.has_timed_out {
             REQUEST_TIMEOUT - FIRST_READ_TIMEOUT
@@ -335,9 +326,8 @@ impl TcpTransport {
             if to == DestinationBroker::Any {
                 self.rotation.advance();
             }
-            if error.may_have_arrived && sent_at.elapsed() >= timeout {
-                self.has_timed_out = true;
-                self.has_change_timed_out |= has_change;
+            if error.may_have_arrived {
+                self.has_timed_out |= sent_at.elapsed() >= timeout;
             }
         }
         results

@@ -60,6 +60,8 @@ struct FakeCluster {
     start: i64,
     /// The leader of the quorum, if it can be requested.
     controller: Option<i32>,
+    /// The controller that the metadata names, as with ZooKeeper.
+    named_controller: i32,
     refused: BTreeMap<ApiKey, ErrorCode>,
     /// Whether it answers DescribeConfigs.
     has_settings: bool,
@@ -89,6 +91,7 @@ impl FakeCluster {
             ends,
             start: 10,
             controller: None,
+            named_controller: -1,
             refused,
             has_settings: false,
             groups,
@@ -182,7 +185,9 @@ impl FakeCluster {
         let brokers = (1..=self.brokers).filter(is_named).map(broker).collect();
         let cluster_id =
             (self.product == Product::Redpanda).then(|| StrBytes::from_static_str("redpanda.5e1f"));
-        let response = m::MetadataResponse::default().with_cluster_id(cluster_id);
+        let response = m::MetadataResponse::default()
+            .with_cluster_id(cluster_id)
+            .with_controller_id(m::BrokerId(self.named_controller));
         Response::Metadata(response.with_brokers(brokers).with_topics(vec![topic]))
     }
 
@@ -787,7 +792,7 @@ fn without_a_confirmed_controller_a_broker_that_keeps_refusing_connections_leads
     let denied = [(ApiKey::DescribeQuorum, ErrorCode::ClusterAuthorizationFailed)].into();
     for (name, cluster, leaderless) in [
         ("denied", FakeCluster { refused: denied, ..FakeCluster::new(3) }, 1),
-        ("ZooKeeper", FakeCluster::new(3), 1),
+        ("ZooKeeper", FakeCluster { named_controller: 2, ..FakeCluster::new(3) }, 1),
         ("confirmed", FakeCluster { controller: Some(1), ..FakeCluster::new(3) }, 0),
     ] {
         let mut harness = PollerHarness::new(cluster, 20);
@@ -801,6 +806,7 @@ fn without_a_confirmed_controller_a_broker_that_keeps_refusing_connections_leads
         assert_eq!(count(&harness), Some(0), "{name}");
         harness.advance(10_000);
         assert_eq!(count(&harness), Some(leaderless), "{name}");
+        assert_ne!(harness.observer.active_controller(), Some(BrokerId(2)), "{name}");
 
         harness.cluster.down.clear();
         harness.advance(15_000);
