@@ -282,7 +282,16 @@ pub(super) fn list_offsets(
     }
 
     let mut found = ListedOffsets::default();
-    for (_, result) in transport.send_all_best_effort(requests) {
+    for (leader, result) in transport.send_all_best_effort(requests) {
+        if let Err(error) = &result
+            && !error.kind.is_temporary()
+        {
+            // No retry helps with a refused login, or with a broker of another cluster.
+            let error = AdminError::no_response(error.clone());
+            let led = topic.partitions.iter().filter(|one| one.leader_id.0 == leader.0);
+            found.errors.extend(led.map(|one| (one.partition_index, error.clone())));
+        }
+
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
         let Ok(Response::ListOffsets(response)) = result else { continue };
         for part in response.topics.into_iter().flat_map(|topic| topic.partitions) {
