@@ -12,6 +12,7 @@ use crate::zookeeper::needs_zookeeper;
 use crate::{TcpClientDriver, scram_users, wall_ms};
 use kafkarium_admin::retry::send_read;
 use kafkarium_admin::{AdminError, BrokerResults, TopicLookup, Transport, permissions};
+use kafkarium_client::ClientEnvironment;
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
@@ -43,8 +44,12 @@ const NEW_TOPIC_TIMEOUT: Duration = Duration::from_secs(2);
 const NEW_TOPIC_INTERVAL: Duration = Duration::from_millis(10);
 /// The most brokers that are asked for metadata, beside those with a replica of a new topic.
 const ASKED_BROKERS_MAX: usize = 9;
-/// How long one command may repeat requests.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long requests may be repeated, unless the caller waits for a failover.
+pub const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for a command of the user. With Kafka's defaults a failover takes up to 14 s.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a command waits for a cluster that has answered before it reports for what.
+const WAIT_NOTICE_DELAY: Duration = Duration::from_secs(2);
 /// How long one command may wait for a quota: `default.api.timeout.ms` of Kafka's admin client.
 const QUOTA_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the first request is repeated.
@@ -65,20 +70,6 @@ fn brokers_request() -> Request {
 
 fn topic_request(name: &str) -> Request {
     ClientMetadataCache::build_request(Some(&[name.to_owned()]), false)
-}
-
-/// The topic in the response to [`topic_request`].
-fn read_topic(response: &Response) -> TopicLookup {
-    let Response::Metadata(metadata) = response else { return TopicLookup::Unknown };
-    let Some(topic) = metadata.topics.first() else { return TopicLookup::Unknown };
-    match ErrorCode::from_code(topic.error_code) {
-        ErrorCode::None => TopicLookup::Present {
-            id: TopicId(topic.topic_id),
-            partition_count: topic.partitions.len(),
-        },
-        ErrorCode::UnknownTopicOrPartition => TopicLookup::Absent,
-        _ => TopicLookup::Unknown,
-    }
 }
 
 /// Whether a request is a change, which a broker may hold for long. Metadata never is.
@@ -154,6 +145,13 @@ impl TcpTransport {
         self
     }
 
+    /// This transport, changed to outlast a failover with Kafka's default timeouts. It still gives
+    /// up soon if no broker answers at all.
+    pub fn with_failover_timeout(mut self) -> TcpTransport {
+        self.timeout = FAILOVER_TIMEOUT;
+        self
+    }
+
     /// This transport, changed to wait without a time limit for the replacement of a failed broker.
     pub fn with_endless_retries(mut self) -> TcpTransport {
         self.timeout = RETRY_TIME_MIN;
@@ -174,7 +172,7 @@ impl TcpTransport {
             driver,
             runtime,
             started_at,
-            timeout: COMMAND_TIMEOUT,
+            timeout: RETRY_TIMEOUT,
             may_change: true,
             has_endless_retries: false,
             last_request,
@@ -393,6 +391,9 @@ impl TcpTransport {
         // A broker may have closed a connection while nothing has read from it.
         self.runtime.block_on(self.driver.handle_ready_events());
         self.driver.rotation = self.rotation.clone();
+        if !self.driver.client.known_brokers.is_empty() {
+            self.driver.stall.timeout = WAIT_NOTICE_DELAY;
+        }
         self.driver.client.start(requests, timeout);
     }
 
@@ -443,6 +444,10 @@ impl Transport for TcpTransport {
             return Reply::failed(READ_ONLY_SCRAM_ERROR);
         }
         scram_users::run_credential_command(command, self)
+    }
+
+    fn environment(&self) -> ClientEnvironment {
+        ClientEnvironment::Tcp
     }
 
     fn wall_ms(&self) -> Option<i64> {
@@ -541,7 +546,7 @@ impl Transport for TcpTransport {
 
     fn look_up_topic(&mut self, name: &str) -> TopicLookup {
         let response = send_read(self, DestinationBroker::Any, topic_request(name));
-        response.as_ref().map_or(TopicLookup::Unknown, read_topic)
+        response.as_ref().map_or(TopicLookup::Unknown, TopicLookup::from_metadata)
     }
 
     fn wait_for_new_topic(&mut self, name: &str, id: TopicId, replicas: &[BrokerId]) {
@@ -552,7 +557,7 @@ impl Transport for TcpTransport {
         let mut behind =
             Vec::from_iter(brokers.into_iter().copied().map(DestinationBroker::Broker));
 
-        let is_behind = |response: Response| match read_topic(&response) {
+        let is_behind = |response: Response| match TopicLookup::from_metadata(&response) {
             TopicLookup::Present { id: known, .. } => known != id,
             found => found == TopicLookup::Absent,
         };
