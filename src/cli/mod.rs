@@ -237,7 +237,13 @@ pub fn run() -> ExitCode {
 fn run_args(args: Vec<OsString>) -> ExitStatus {
     let cli = match parse(&args) {
         Ok(cli) => cli,
-        Err(error) => return print_clap_error(&error.format(&mut build_clap_command()), &args),
+        Err(error) => {
+            let status = print_clap_error(&error.format(&mut build_clap_command()), &args);
+            if status == ExitStatus::Usage {
+                print_lookalikes(&args);
+            }
+            return status;
+        }
     };
     match cli.verb.run() {
         Ok(()) => ExitStatus::Done,
@@ -260,6 +266,14 @@ fn with_default_command(mut args: Vec<OsString>) -> Vec<OsString> {
         args.insert(1, "up".into());
     }
     args
+}
+
+/// Names the typographic characters in a command line that has failed to parse.
+fn print_lookalikes(args: &[OsString]) {
+    let words: Vec<_> = args.iter().skip(1).map(|arg| arg.to_string_lossy()).collect();
+    if let Some(sentence) = kafkarium_command::describe_lookalikes(&words.join(" ")) {
+        output::print_notice(&format!("kafkarium: {sentence}"));
+    }
 }
 
 /// Prints an error of the command line, or the requested help.

@@ -8,7 +8,8 @@
 //! `habits.rs` translates the forms of other tools. `placement/` plans moves of replicas, and
 //! `record_filter/` parses and applies conditions on records. `time.rs` parses every time that
 //! people type, `positions.rs` distinguishes offsets from timestamps, and `limits.rs` has the
-//! largest value of each quantity.
+//! largest value of each quantity. `pasted_text.rs` names the characters of editors in a line that
+//! does not parse.
 //!
 //! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a
 //! summary, an effect and an example that parses (tested); the error for an unknown command names
@@ -43,6 +44,7 @@ mod multiword_args;
 mod name_list;
 mod parser;
 mod partition_target;
+mod pasted_text;
 mod pipeline_records;
 pub mod placement;
 pub mod positions;
@@ -86,8 +88,11 @@ pub use entrance::{Entrance, EntranceDefaults};
 pub use help::{add_help_texts, build_grammar, command_docs};
 pub use json_reply::{CommandReplyJson, execute_line};
 pub use name_list::NameListArgs;
-pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
+pub use parser::{
+    CommandParseError, GROUP_START_ADVICE, parse_line, parse_words, redact_line, split_words,
+};
 pub use partition_target::PartitionTarget;
+pub use pasted_text::{describe_lookalikes, explain_pasted_text};
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use produce::{

@@ -7,6 +7,7 @@
 //! Not here: the commands.
 
 use super::help::{COMMAND_TREE, build_grammar, command_names};
+use super::pasted_text::explain_pasted_text;
 use super::{Command, habits};
 use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -24,6 +25,9 @@ pub enum CommandParseError {
     /// A quote is not closed.
     #[error("a quote is not closed")]
     UnclosedQuote,
+    /// The line has something that an editor or a web page has added, which the text names.
+    #[error("{0}")]
+    PastedText(String),
     /// The requested help text.
     #[error("{0}")]
     Help(String),
@@ -44,6 +48,11 @@ pub enum CommandParseError {
         usage: String,
     },
 }
+
+/// What to write in place of `--from` for a consumer in a group.
+pub const GROUP_START_ADVICE: &str = "a group starts at its committed offsets, which `group reset` \
+                                      moves; without any, `--reset earliest` or `--reset latest` \
+                                      decides";
 
 /// The last words of the commands that delete data or can lose it, in the language and the shell.
 const DELETING_VERBS: &[&str] = &[
@@ -70,11 +79,19 @@ impl CommandParseError {
         let edits_max = usize::from(verb.len() >= UNMISTAKABLE_LETTERS_MIN);
         !DELETING_VERBS.contains(&verb) || edits_within(typed, verb, edits_max).is_some()
     }
+
+    /// The error that names what an editor or a web page has added to the line, or else this one.
+    fn or_pasted_text(self, line: &str) -> CommandParseError {
+        if matches!(self, CommandParseError::Help(_)) {
+            return self;
+        }
+        explain_pasted_text(line, &self.to_string()).map_or(self, CommandParseError::PastedText)
+    }
 }
 
 /// Splits a line into words.
 pub fn split_words(line: &str) -> Result<Vec<String>, CommandParseError> {
-    shlex::split(line).ok_or(CommandParseError::UnclosedQuote)
+    shlex::split(line).ok_or_else(|| CommandParseError::UnclosedQuote.or_pasted_text(line))
 }
 
 /// Parses one line.
@@ -84,6 +101,12 @@ pub fn parse_line(line: &str) -> Result<Command, CommandParseError> {
 
 /// Parses the words of one command, which may have the form of another tool.
 pub fn parse_words(words: &[String]) -> Result<Command, CommandParseError> {
+    // A backslash that is left in a word was quoted, and continues nothing.
+    match_or_translate(words)
+        .map_err(|error| error.or_pasted_text(words.join(" ").trim_end_matches('\\')))
+}
+
+fn match_or_translate(words: &[String]) -> Result<Command, CommandParseError> {
     if words.is_empty() {
         return Err(CommandParseError::Empty);
     }
@@ -165,6 +188,10 @@ fn from_clap_error(
                 verb,
             }
         }
+        ErrorKind::ArgumentConflict if is_conflict_of(&error, ["--group", "--from"]) => {
+            let reason = format!("--from cannot be used with --group: {GROUP_START_ADVICE}");
+            CommandParseError::Usage { reason, usage: String::new() }
+        }
         _ => {
             // The first paragraph of clap's message is the reason.
             let text = error.render().to_string();
@@ -177,6 +204,13 @@ fn from_clap_error(
             CommandParseError::Usage { reason: join_lines(reason), usage: usage.trim().to_owned() }
         }
     }
+}
+
+/// Whether an error names both options.
+fn is_conflict_of(error: &clap::Error, options: [&str; 2]) -> bool {
+    let named = [ContextKind::InvalidArg, ContextKind::PriorArg]
+        .map(|kind| error.get(kind).map(ToString::to_string).unwrap_or_default());
+    options.iter().all(|option| named.iter().any(|text| text.contains(option)))
 }
 
 /// Joins the lines of an error message into one.

@@ -473,3 +473,11 @@ fn values_keep_their_meaning() {
         assert!(wrong.parse::<PartitionArg>().is_err(), "{wrong}");
     }
 }
+
+#[test]
+fn the_error_for_a_start_position_in_a_group_names_reset() {
+    for options in ["--group g --from latest", "--from latest --name a --group g"] {
+        let error = parse_line(&format!("consume t {options}")).expect_err(options).to_string();
+        assert!(error.contains("`--reset latest`"), "{error}");
+    }
+}

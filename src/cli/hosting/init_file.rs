@@ -345,7 +345,10 @@ fn parse_commands(text: &str) -> Result<Vec<InitCommand>, String> {
         }
 
         if !args.is_empty() {
-            let parsed = parse_command(&args).map_err(invalid)?.verb;
+            let explain = |reason: String| {
+                kafkarium_command::explain_pasted_text(&args.join(" "), &reason).unwrap_or(reason)
+            };
+            let parsed = parse_command(&args).map_err(explain).map_err(invalid)?.verb;
             commands.push(InitCommand { line, args, input, parsed });
         }
     }

@@ -20,6 +20,8 @@ prompt, in [lessons](lesson-files.md), over [HTTP](http.md) and in the [test kit
 
 For the program's own commands, exit codes and variables, see `kafkarium --help` and `kafkarium man`.
 Many options of Kafka's scripts and of kcat work too, as in `-C -t orders -o beginning`.
+If a pasted command does not parse and has a curly quote, a long dash, or a non-breaking or zero-width space,
+the error names that character and the one to type.
 ";
 
 /// The text above the table of the entrances' defaults, and its heading.

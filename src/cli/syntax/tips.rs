@@ -118,7 +118,7 @@ fn advice_for(error: &clap::Error, verb: &str, wrong: &str) -> Option<&'static s
             "consume reads one topic; `kafkarium sql` can read several"
         }
         (ErrorKind::ArgumentConflict, "consume") if names("--group") && names("--from") => {
-            "a group starts at its committed offsets, which `kafkarium group reset` moves"
+            kafkarium_command::GROUP_START_ADVICE
         }
         _ => return None,
     })
