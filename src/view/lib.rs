@@ -119,8 +119,8 @@ pub use recorded::RecordedTimeRange;
 pub use recorded::write_recording_file;
 pub use rules::{InvariantVerdict, ObservedInvariantViolation, RULE_NAMES};
 pub use scene::{
-    RecordTraffic, RecordTrafficKind, SCENE_PARTITIONS_MAX, SCENE_VALUES_MAX, SceneLayer,
-    SceneLogCell, SceneRecordState, SceneTopicView,
+    RecordTraffic, RecordTrafficKind, SCENE_DIFFERING_VALUES_MAX, SCENE_PARTITIONS_MAX,
+    SCENE_VALUES_MAX, SceneLayer, SceneLogCell, SceneRecordState, SceneTopicView,
 };
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use tail::{

@@ -122,6 +122,9 @@ pub struct ReplicaLogView {
     pub log_start: i64,
     /// Its log end offset.
     pub log_end: Option<i64>,
+    /// Some leader has committed its records below this offset. After an election, that can be
+    /// above the high watermark.
+    pub committed_end: i64,
     /// Whether it is in the ISR.
     pub in_isr: bool,
     /// Records of the leader it does not have.
@@ -243,6 +246,7 @@ mod tests {
             leader_epoch: Some(0),
             log_start: 0,
             log_end: Some(11),
+            committed_end: 11,
             in_isr: true,
             behind: 0,
             diverges_at: None,

@@ -12,7 +12,9 @@ use std::sync::Arc;
 /// The most partitions in a scene.
 pub const SCENE_PARTITIONS_MAX: i32 = 12;
 /// The most records of a log whose values a scene shows.
-pub const SCENE_VALUES_MAX: i64 = 8;
+pub const SCENE_VALUES_MAX: i64 = 64;
+/// The most records that only some replicas have for whose values older records leave the scene.
+pub const SCENE_DIFFERING_VALUES_MAX: i64 = 8;
 
 /// The requested partition and its neighbours.
 #[derive(Debug, Clone, PartialEq)]
@@ -67,7 +69,7 @@ pub struct SceneLogCell {
 /// What the symbol of a cell says about the last of its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SceneRecordState {
-    /// The replica has it, and it is below the high watermark.
+    /// The replica has it, and some leader has committed it.
     Committed,
     /// The replica has it.
     Uncommitted,

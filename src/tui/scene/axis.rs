@@ -5,12 +5,14 @@
 //! ■ ■ ■ ■ ■ ■ 123 missing
 //! ```
 //! Invariants: an offset is in the same column on every broker. All records of a cell are on the
-//! same replicas and on the same side of the high watermark, so no scale hides a record that only
-//! one replica has. A replica that is far behind keeps its last records in view.
+//! same replicas, and all or none of them are committed, so no scale hides a record that only one
+//! replica has. A replica that is far behind keeps its last records in view.
 
 use super::SceneInput;
 use crate::pen::{to_single_line, width};
-use kafkarium_view::{PartitionDetailView, Rate, SCENE_VALUES_MAX, SceneLayer, TruncationStage};
+use kafkarium_view::{
+    PartitionDetailView, Rate, SCENE_DIFFERING_VALUES_MAX, SceneLayer, TruncationStage,
+};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -230,30 +232,29 @@ impl OffsetAxis {
             return;
         }
 
-        // If all values vanished later in a script, the grown log would look shorter.
-        let planned_records =
-            planned.map_or(0, |planned| planned.records) / input.topic.partition_count as u64;
-        let is_short =
-            planned_records.max(self.cells.len() as u64) <= SCENE_VALUES_MAX.unsigned_abs();
-        if !is_short && input.script.is_none() {
-            return;
-        }
-
         let shared_ends =
             partition.replicas.iter().filter_map(|replica| replica.diverges_at.or(replica.log_end));
         let shared_end = shared_ends.min().unwrap_or(0);
         let shared = self.cells.partition_point(|cell| cell.offsets.start < shared_end);
 
-        // In a long log, the oldest cells give way.
-        let kept = if is_short {
-            self.cells.len()
+        // In a lesson's long log, the oldest cells give way to the values of a few records that
+        // differ, but not to those that all replicas share.
+        let planned_records =
+            planned.map_or(0, |planned| planned.records) / input.topic.partition_count as u64;
+        let few = SCENE_DIFFERING_VALUES_MAX.unsigned_abs();
+        let is_long = planned_records.max(self.cells.len() as u64) > few;
+        let has_few_differing = (self.cells.len() - shared) as u64 <= few;
+        let giving_way = if input.script.is_some() && is_long && has_few_differing {
+            shared.saturating_sub(SECTION_CELLS_MIN)
         } else {
-            self.cells.len() - shared + shared.min(SECTION_CELLS_MIN)
+            0
         };
-        let mut free = self.columns.saturating_sub(kept as u16 * self.pitch);
+
+        // Where cells stand for several records, a single one would have its value only briefly.
+        let shared_cells = 0..if self.records_per_cell == 1 { shared } else { 0 };
+        let mut used = self.cells.len() as u16 * self.pitch;
         let mut widened = Vec::new();
-        let of_all = 0..if is_short { shared } else { 0 };
-        for index in (shared..self.cells.len()).chain(of_all.rev()) {
+        for index in (shared..self.cells.len()).chain(shared_cells.rev()) {
             let cell = &self.cells[index];
             let values = partition.replicas.iter().filter_map(|replica| {
                 input.topic.values.get(&(
@@ -267,8 +268,11 @@ impl OffsetAxis {
             };
 
             let extra = label_column(input) + longest;
-            if extra <= free && cell.offsets.end == cell.offsets.start + 1 {
-                free -= extra;
+            let given_way = if index < shared { 0 } else { giving_way as u16 * self.pitch };
+            if used + extra <= self.columns + given_way
+                && cell.offsets.end == cell.offsets.start + 1
+            {
+                used += extra;
                 widened.push((index, extra));
             } else if input.script.is_none() {
                 // Without a script, some values would come and go whenever a load stalls.
@@ -329,7 +333,7 @@ fn significant_offsets(partition: &PartitionDetailView) -> impl Iterator<Item = 
     let of_replicas = partition
         .replicas
         .iter()
-        .flat_map(|replica| [replica.log_end, replica.diverges_at])
+        .flat_map(|replica| [replica.log_end, replica.diverges_at, Some(replica.committed_end)])
         .flatten();
     let truncated =
         truncated_offsets(partition).into_iter().flat_map(|offsets| [offsets.start, offsets.end]);

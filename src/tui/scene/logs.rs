@@ -182,7 +182,7 @@ fn cell_content(
     };
     if let Some(offsets) = part_in_cell(replica.log_start..replica.log_end?) {
         let is_diverged = replica.diverges_at.is_some_and(|offset| offset < offsets.end);
-        let is_committed = partition.high_watermark.is_some_and(|offset| offset >= offsets.end);
+        let is_committed = replica.committed_end >= offsets.end;
         let symbol = if is_committed { SceneSymbol::Committed } else { SceneSymbol::Uncommitted };
         return Some((if is_diverged { SceneSymbol::Diverged } else { symbol }, offsets));
     }
@@ -239,10 +239,8 @@ fn add_records(
     let has_watermark =
         input.has_layer(SceneLayer::HighWatermark) && partition.leader == Some(replica.broker);
 
-    // An old leader cannot have committed the records that a clean successor lacks.
-    let has_uncommitted_tail = input.script.is_some()
-        && input.is_old_leader(partition, replica.broker)
-        && input.view.health.unclean_election.is_none();
+    // An old leader does not know yet that its uncommitted records will be truncated.
+    let is_old_leader = input.script.is_some() && input.is_old_leader(partition, replica.broker);
 
     for (column, cell) in axis.cells() {
         let place = skip_columns(row, column);
@@ -256,7 +254,9 @@ fn add_records(
         };
         let symbol = match symbol {
             _ if cell.kind == AxisCellKind::Gap => SceneSymbol::Gap,
-            SceneSymbol::Diverged if has_uncommitted_tail => SceneSymbol::Uncommitted,
+            SceneSymbol::Diverged if is_old_leader && offsets.start >= replica.committed_end => {
+                SceneSymbol::Uncommitted
+            }
             symbol => symbol,
         };
         let role = if is_dead && symbol != SceneSymbol::Diverged {

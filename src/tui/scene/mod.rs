@@ -93,9 +93,9 @@ impl SceneOptions {
 /// Something that fills one cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SceneSymbol {
-    /// Records below the high watermark.
+    /// Records that some leader has committed.
     Committed,
-    /// Records that are not known to be below it.
+    /// Records that are not known to be committed.
     Uncommitted,
     /// Records that the leader's log does not have.
     Diverged,

@@ -222,7 +222,8 @@ fn describe_slow_motion(input: &SceneInput<'_>, partition: &PartitionDetailView)
         }
         _ => None,
     });
-    let waits = partition.log_end() > partition.high_watermark && partition.isr.len() > 1;
+    let committed_end = partition.leader_replica().map(|leader| leader.committed_end);
+    let waits = partition.log_end() > committed_end && partition.isr.len() > 1;
     // Of several steps the same one is chosen in every frame.
     step.max()
         .or(waits.then_some("The leader has a new record, and the followers fetch it."))

@@ -7,6 +7,7 @@ use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::{BrokerId, LessonState};
 use std::path::Path;
+use std::time::Duration;
 use std::{env, fs};
 
 fn open(name: &str, source: &str) -> LessonConsole {
@@ -69,6 +70,58 @@ fn at_the_moment_of_an_election_records_stay_committed_and_the_old_leader_is_nam
     let page = page_after("seed: 7", commands);
     assert_shows(&page, &["broker 2 old leader", "broker 3 leader"]);
     assert_eq!((page.matches("■ lamp").count(), page.matches('◆').count()), (3, 1), "{page}");
+}
+
+#[test]
+fn no_frame_of_a_failover_takes_a_commit_back() {
+    // The followers learn of the last commit only with their next response.
+    let failover = "focus scene t high-watermark\ntopic create t --assignment 2:3:1\nrun 100ms\n\
+                    link delay 2 1,3 50ms\nlink delay 1 3 50ms\nproduce t --value lamp --acks all";
+    let source =
+        format!("```kafkarium\n{failover}\n```\nLook.\n\n```kafkarium\nkill 2\nrun 2s\n```\n");
+    let mut reader = open("a.md", &source);
+    reader.wait_for_step();
+    reader.press(KeyCode::Enter);
+
+    let mut frames_with_new_leader = 0;
+    while matches!(reader.state(), LessonState::Running(_)) {
+        let frame = reader.text();
+        assert_eq!(frame.matches("■ lamp").count(), 3, "{frame}");
+
+        let (partition, _) = &reader.model.view.scene.as_ref().expect("a scene").partitions[0];
+        let lags = partition.leader == Some(BrokerId(3)) && partition.high_watermark == Some(0);
+        frames_with_new_leader += usize::from(lags);
+        reader.stage.advance(Duration::from_millis(20));
+        reader.refresh();
+    }
+    assert!(frames_with_new_leader > 0, "the new leader's high watermark has never lagged");
+}
+
+#[test]
+fn after_an_unclean_election_other_records_at_committed_offsets_are_not_committed() {
+    let commands = "topic create t --assignment 1:2 --set min.insync.replicas=1\nrun 100ms\nstop 2\n\
+                    produce t --value old --acks all\nkill 1\nstart 2\nwait leader t-0 = none\nrun 2s\n\
+                    topic alter t --config min.insync.replicas=2\nelect unclean t-0\n\
+                    wait leader t-0 = 2\nproduce t --value new --acks 1\nrun 100ms";
+    let page = page_after("dedicated-controllers: 1", commands);
+    assert_shows(&page, &["╱ old", "□ new"]);
+
+    // Without a leader, no log is known to diverge.
+    let page = page_after("dedicated-controllers: 1", &format!("{commands}\nkill 2\nrun 2s"));
+    assert_shows(&page, &["■ old", "□ new"]);
+}
+
+#[test]
+fn the_values_that_all_replicas_share_are_shown_as_far_as_they_fit() {
+    let commands =
+        |count| format!("topic create t --assignment 2:3:1\nproduce t --count {count} --value %n");
+    let page = page_after("seed: 7", &commands(9));
+    assert_eq!(page.matches("■ 1 ■ 2 ■ 3 ■ 4 ■ 5 ■ 6 ■ 7 ■ 8 ■ 9").count(), 3, "{page}");
+
+    // No record leaves the picture for the value of another.
+    let page = page_after("seed: 7", &commands(14));
+    let logs: Vec<&str> = page.lines().filter(|row| row.contains("■ 13 ■ 14")).collect();
+    assert_eq!(Vec::from_iter(logs.iter().map(|row| row.matches('■').count())), [14; 3], "{page}");
 }
 
 #[test]

@@ -60,7 +60,18 @@ impl Judge<'_> {
                 let is_committed = |one: PartitionTruth<'_>| {
                     one.truth.high_watermark(one.id).is_some_and(|end| *end.end() >= offsets.end)
                 };
-                was(&is_shared) && was(&is_committed)
+
+                // A replica keeps committed records that an unclean successor lacks. Only a working
+                // leader shows that they diverge.
+                let is_left_over = |one: PartitionTruth<'_>| {
+                    is_stored(one) && (is_leaderless(one) || one.leader_state().is_none())
+                };
+                let was_ever_committed = || {
+                    let holds = |one: PartitionTruth<'_>| is_shared(one) && is_committed(one);
+                    self.ever().any(|truth| truth.may_be(name, holds))
+                };
+                (was(&is_shared) && was(&is_committed))
+                    || (was(&is_left_over) && was_ever_committed())
             }
             SceneRecordState::Uncommitted => was(&is_stored),
             SceneRecordState::Diverged => was(&|one| is_stored(one) && lacks_last(one)),
@@ -90,8 +101,11 @@ impl Judge<'_> {
 
         for follower in partition.replicas.iter().filter(|replica| replica.log_end < leader.log_end)
         {
-            // Retention can have removed the leader's first records.
-            if follower.log_start >= leader.log_start {
+            // Retention can have removed the leader's first records, and an unclean leader can have
+            // others in place of committed ones.
+            if follower.log_start >= leader.log_start
+                && follower.committed_end <= leader.committed_end
+            {
                 let shown = [follower.broker, leader.broker].map(full_cells);
                 self.check(
                     "length of a log in the scene",

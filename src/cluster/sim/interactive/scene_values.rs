@@ -4,7 +4,9 @@
 use crate::world::World;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
-use kafkarium_view::{PartitionDetailView, SCENE_VALUES_MAX, SceneTopicView};
+use kafkarium_view::{
+    PartitionDetailView, SCENE_DIFFERING_VALUES_MAX, SCENE_VALUES_MAX, SceneTopicView,
+};
 
 /// A longer value does not fit beside its record, in bytes.
 const VALUE_BYTES_MAX: usize = 12;
@@ -17,7 +19,11 @@ fn first_offset_with_value(partition: &PartitionDetailView) -> Option<i64> {
     let start = replicas().map(|replica| replica.log_start).min()?;
     let shared_end =
         replicas().filter_map(|replica| replica.diverges_at.or(replica.log_end)).min()?;
-    [start, shared_end].into_iter().find(|first| end - first <= SCENE_VALUES_MAX)
+
+    if end - start <= SCENE_VALUES_MAX {
+        return Some(start);
+    }
+    (end - shared_end <= SCENE_DIFFERING_VALUES_MAX).then_some(shared_end)
 }
 
 /// Adds the values that are short texts.

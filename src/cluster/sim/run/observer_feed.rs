@@ -117,6 +117,7 @@ impl SimObserver {
         if is_due {
             self.next_snapshot = world.now.plus_millis(SNAPSHOT_INTERVAL_MS);
             self.refresh_snapshots(world);
+            world.observed_commits.clear();
         }
     }
 
@@ -264,6 +265,10 @@ impl SimObserver {
 
         for image in world.nodes.values().filter_map(|node| node.last_image.as_ref()) {
             self.observer.apply_last_metadata(image);
+        }
+
+        for (&(partition, leader_epoch), &offset) in &world.observed_commits {
+            self.observer.record_commit(partition, leader_epoch, offset);
         }
 
         self.observer.set_client_traffic(world.client_traffic());

@@ -42,7 +42,7 @@ use kafkarium_faults::{
     BrokerExit, DiskFault, Fault, FaultEdit, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable,
 };
 use kafkarium_protocol::codec::{RequestHeader, Response};
-use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId};
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
 use kafkarium_view::ledger::{Ledger, LedgerReport};
 pub use membership::NodeCounts;
@@ -207,6 +207,9 @@ pub struct World {
     last_admin_request: u64,
     /// Events that the observer has not processed yet; `None` without an observer.
     pub observed_events: Option<Vec<BrokerEvent>>,
+    /// The last high watermark of each partition and leader epoch since the observer's last
+    /// snapshots. Empty without an observer.
+    pub(crate) observed_commits: BTreeMap<(PartitionId, i32), i64>,
     committed_events: CommittedEventFilter,
     /// The newest messages; `None` without an observer.
     pub wire: Option<kafkarium_observer::messages::MessageCaptureRing>,
@@ -270,6 +273,7 @@ impl World {
             storm_at: None,
             last_admin_request: 0,
             observed_events: None,
+            observed_commits: BTreeMap::new(),
             committed_events: CommittedEventFilter::default(),
             wire: None,
             traffic: traffic::SimClientTrafficCounter::default(),
@@ -594,6 +598,10 @@ impl World {
         self.track_subscriptions(id, &event.kind);
 
         if let Some(observed) = &mut self.observed_events {
+            if let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind {
+                self.observed_commits.insert((partition, leader_epoch), offset);
+            }
+
             // The clock of a broker can drift, so the event gets the simulator's time.
             let event = BrokerEvent { at: self.now, ..event.clone() };
             self.committed_events.accept(event, |event| observed.push(event));

@@ -40,6 +40,12 @@ impl Observer {
         }
     }
 
+    /// Notes a high watermark of the leader of an epoch, which may have died before a snapshot
+    /// could report it.
+    pub fn record_commit(&mut self, id: PartitionId, leader_epoch: i32, offset: i64) {
+        self.partitions.record_commit(id, leader_epoch, offset);
+    }
+
     /// Empties the logs of a broker whose disk was replaced.
     pub(crate) fn clear_replicas(&mut self, broker: BrokerId) {
         for id in self.partition_ids() {

@@ -130,6 +130,7 @@ impl<'a> PartitionDetailReader<'a> {
                 .map(|report| report.leader_epoch),
             log_start: replica.log_start,
             log_end: replica.log_end,
+            committed_end: partition.committed_end(replica.broker),
             in_isr: replica.in_isr,
             behind: replica.behind,
             diverges_at: partition.predicted_truncation(replica.broker),
@@ -158,8 +159,7 @@ impl<'a> PartitionDetailReader<'a> {
             if let Some(leader) = detail.leader
                 && !self.is_attached
             {
-                // Records stay committed while a new leader takes over. It begins with the high
-                // watermark that it had as a follower.
+                // A new leader begins with the high watermark that it had as a follower.
                 let inherited =
                     partition.replica_report(leader).map(|report| report.high_watermark);
                 detail.high_watermark = detail.high_watermark.or(inherited);

@@ -8,6 +8,7 @@
 //!
 //! Not here: events and their causes (`events`).
 
+mod commits;
 pub(super) mod detail;
 pub(super) mod detail_view;
 pub(super) mod elections;
@@ -476,6 +477,13 @@ impl ObservedPartitions {
     ) -> Option<ObservedReplicaUpdate> {
         let partition = self.map.get(&replica.partition)?;
         partition.compute_replica_update(self.poll_period_ms, at_ms, broker, replica)
+    }
+
+    /// Notes the high watermark of the leader of an epoch.
+    pub(super) fn record_commit(&mut self, id: PartitionId, leader_epoch: i32, offset: i64) {
+        if let Some(partition) = self.map.get_mut(&id) {
+            partition.commits.record(leader_epoch, offset);
+        }
     }
 
     /// Counts the new records in the report of a replica, if that is the leader.

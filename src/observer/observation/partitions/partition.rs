@@ -6,6 +6,7 @@
 //!
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
+use super::commits::CommittedEpochs;
 use super::handovers::{HandoverCause, Handovers};
 use super::rates::PartitionRates;
 use super::replica::ObservedReplica;
@@ -166,6 +167,8 @@ pub(crate) struct ObservedPartition {
     #[serde(skip)]
     has_leader_died: bool,
     pub(crate) high_watermark: Option<i64>,
+    #[serde(default, skip_serializing_if = "CommittedEpochs::is_empty")]
+    pub(super) commits: CommittedEpochs,
     /// The last stable offset, while an open transaction keeps it below the high watermark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) open_transaction_offset: Option<i64>,
@@ -199,6 +202,7 @@ impl ObservedPartition {
             handovers: Handovers::default(),
             has_leader_died: false,
             high_watermark: None,
+            commits: CommittedEpochs::default(),
             open_transaction_offset: None,
             stalled_since_ms: None,
             severity_since_ms: at_ms,
@@ -391,6 +395,14 @@ impl ObservedPartition {
     pub(crate) fn apply_replica_update(&mut self, update: ObservedReplicaUpdate) {
         let report = update.report;
         let high_watermark = report.high_watermark;
+
+        // A follower may have learnt of commits that its leader has not lived to report.
+        if matches!(report.role, observe::ReplicaRole::Leader | observe::ReplicaRole::Follower)
+            && let Some(epochs) = &report.epochs
+        {
+            self.commits.record_log(epochs, high_watermark);
+        }
+
         match self.replica_reports.iter_mut().find(|known| known.broker == report.broker) {
             Some(known) => *known = report,
             None => self.replica_reports.push(report),
@@ -726,6 +738,27 @@ impl ObservedPartition {
     pub(crate) fn end_shared_with_last_leader(&self, replica: &ObservedReplica) -> i64 {
         let last_leader = self.last_leader.and_then(|leader| self.replica_report(leader));
         last_leader.and_then(|leader| replica.common_end_with(leader)).unwrap_or(replica.log_end)
+    }
+
+    /// The offset below which some leader has committed the records of a replica.
+    pub(crate) fn committed_end(&self, broker: BrokerId) -> i64 {
+        let Some(replica) = self.replica_report(broker) else { return 0 };
+
+        // Without epochs there is only the last known high watermark, which says nothing of the log
+        // of an unclean successor.
+        let Some(epochs) = &replica.epochs else {
+            let is_unclean = matches!(self.election, Some((_, PartitionElectionReason::Unclean)));
+            if is_unclean && self.last_leader.is_some_and(|leader| !self.has_taken_over(leader)) {
+                return 0;
+            }
+            return self.high_watermark.unwrap_or(0).min(replica.log_end);
+        };
+
+        // Older recordings have no commits, and those of a replica's epochs may no longer be kept.
+        let last_leader = self.last_leader.and_then(|leader| self.replica_report(leader));
+        let high_watermark = last_leader.map_or(0, |leader| leader.high_watermark);
+        let by_last_leader = high_watermark.min(self.end_shared_with_last_leader(replica));
+        self.commits.end_in_log(epochs, replica.log_end).max(by_last_leader)
     }
 
     /// The status that a replica is shown with. The state of its broker comes before its role.

@@ -46,6 +46,7 @@ fn replica(
         leader_epoch: Some(EPOCHS[epochs - 1].0),
         log_start: 12_604,
         log_end: Some(end),
+        committed_end: end.min(12_866),
         in_isr: matches!(role, ReplicaSyncStatus::Leader | ReplicaSyncStatus::InSync),
         behind: (LOG_END - end) as u64,
         diverges_at: None,
