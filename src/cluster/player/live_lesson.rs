@@ -13,7 +13,7 @@ use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{ClusterPredicate, Command, Reply, StatusOptions};
 use kafkarium_live::{LiveCluster, LiveLessonDriver};
 use kafkarium_view::inventory::ClusterInventory;
-use kafkarium_view::lesson_model::Lesson;
+use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use kafkarium_view::{LessonReaderAction, LessonState, LessonView};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -173,8 +173,11 @@ fn play_until_stop(
     show: &impl Fn(&LessonSession),
 ) {
     loop {
-        while progress.begin_line().is_some() {
-            show(progress);
+        while let Some(line) = progress.begin_line() {
+            // A view of a running `screenshot` is a slide, and only the recorder takes those.
+            if !matches!(line.action, LessonScriptAction::Screenshot(_)) {
+                show(progress);
+            }
             progress.play_line(host);
             if !progress.is_line_running() {
                 return;
@@ -183,5 +186,28 @@ fn play_until_stop(
         if !progress.show_text_until_stop(host) {
             return;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::RefCell;
+
+    #[test]
+    fn no_view_of_a_talk_is_a_slide() {
+        let source = "```kafkarium\nkill 1\nscreenshot a.svg\nrun 1ms\nscreenshot b.svg\n```\n\
+                      One is dead (`alive = 2`).\n";
+        let lesson = Arc::new(kafkarium_lessons::parse_lesson("a.md", source).expect("a lesson"));
+        let mut host = crate::initial_timeline(&lesson);
+        let mut progress = LessonSession::new(lesson);
+        assert!(progress.show_text_until_stop(&mut host));
+
+        let shown = RefCell::new(Vec::new());
+        play_until_stop(&mut progress, &mut host, &|progress| {
+            shown.borrow_mut().extend(progress.view().running_line().map(|line| line.text.clone()));
+        });
+        assert_eq!(shown.into_inner(), ["kill 1", "run 1ms"]);
+        assert_eq!(*progress.state(), LessonState::Finished);
     }
 }
