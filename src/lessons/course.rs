@@ -60,11 +60,12 @@ pub const COURSES: [Course; 2] = [
         name: "45m",
         minutes: 45,
         items: &[
-            define_lesson_item(7, "what-kafka-is-for", 0, 0),
-            define_lesson_item(12, "leader-failover", 1, 1),
-            define_lesson_item(10, "acks-all-is-not-enough", 0, 1),
-            define_lesson_item(11, "one-to-four-consumers", 0, 0),
-            define_text_item(5, "Questions"),
+            define_lesson_item(6, "what-kafka-is-for", 0, 0),
+            define_lesson_item(9, "follow-one-record", 0, 0),
+            define_lesson_item(9, "leader-failover", 1, 1),
+            define_lesson_item(10, "price-of-acks", 0, 0),
+            define_lesson_item(7, "one-to-four-consumers", 0, 0),
+            define_text_item(4, "Questions"),
         ],
     },
     Course {

@@ -75,7 +75,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     ),
     define_term(
         "committed",
-        "follow-one-record",
+        "what-kafka-is-for",
         "Every in-sync replica has the record, and enough replicas are in sync: consumers can \
          read it.",
     ),
@@ -102,7 +102,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     ),
     define_term(
         "controller",
-        "leader-failover",
+        "what-kafka-is-for",
         "The server that manages the cluster's metadata and elects the leader of each partition.",
     ),
     define_term(
@@ -137,7 +137,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "zombie-leader",
         "Shut out: the others reject requests from a server or client that was replaced.",
     ),
-    define_term("follower", "follow-one-record", "A replica that fetches records from its leader."),
+    define_term("follower", "what-kafka-is-for", "A replica that fetches records from its leader."),
     define_term(
         "generation",
         "one-to-four-consumers",

@@ -12,6 +12,7 @@
 mod builtin;
 mod claims;
 pub mod course;
+mod fences;
 mod from_history;
 mod glossary;
 mod header;

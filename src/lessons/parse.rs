@@ -17,7 +17,8 @@
 //! Not here: the text that is only shown (`markdown`), questions (`quotes`), and the grammar of the
 //! command language.
 
-use crate::header::parse_header_line;
+use crate::fences::{check_fence, unclosed_fence_error};
+use crate::header::{Header, apply_header_field};
 use crate::incident_parts::{add_incident_block, incident_problem, list_evidence_subjects};
 use crate::markdown::{COMMAND_BLOCK_TAG, ErrorAtLine, MarkdownBlock, MarkdownReader};
 use crate::quotes::{join_paragraphs, parse_question};
@@ -26,14 +27,14 @@ use kafkarium_base::config::Timing;
 use kafkarium_base::prng::Prng;
 use kafkarium_command::limits::SIMULATED_TIME;
 use kafkarium_command::values::SpeedFactor;
-use kafkarium_command::{Command, CommandParseError, parse_line, split_words};
+use kafkarium_command::{Command, CommandParseError, explain_pasted_text, parse_line, split_words};
 use kafkarium_view::incident_model::IncidentEvidence;
 use kafkarium_view::lesson_model::LessonScreenshot;
 use kafkarium_view::lesson_model::{
     ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement,
     LessonScriptAction, LessonScriptLine, Paragraph,
 };
-use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
+use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
 use std::str::FromStr;
 
@@ -113,6 +114,7 @@ fn empty_lesson(file: &str, source: &str) -> Lesson {
         seed: 1,
         is_live: false,
         is_secure: false,
+        ignored_fields: Vec::new(),
         plan: None,
         scenes: Vec::new(),
         incident: None,
@@ -131,26 +133,14 @@ fn parse_with_seed(
     let lesson = empty_lesson(file, source);
     let error_at = |line, reason| LessonParseError { file: file.to_owned(), line, reason };
 
-    // Variables are replaced before the Markdown is parsed, so their fields are read as plain
-    // lines.
-    let header = || {
-        source
-            .lines()
-            .zip(1..)
-            .skip(1)
-            .take_while(|(line, _)| source.starts_with("---") && line.trim() != "---")
-    };
-    let field = |key: &'static str| {
-        header()
-            .filter_map(move |(line, number)| Some((line.trim().strip_prefix(key)?.trim(), number)))
-    };
-
-    let seed = seed.or_else(|| field("seed:").last()?.0.parse().ok());
+    // Variables are replaced before anything else is parsed, also in the header.
+    let header = Header::read(source).map_err(|(line, reason)| error_at(line, reason))?;
+    let seed = seed.or_else(|| header.named("seed").last()?.value().parse().ok());
     let mut random = Prng::new(seed.unwrap_or(lesson.seed));
     let mut variables = Vec::new();
-    for (line, number) in field("vary:") {
-        variables
-            .extend(draw_variables(line, &mut random).map_err(|reason| error_at(number, reason))?);
+    for field in header.named("vary") {
+        let drawn = draw_variables(&field.value(), &mut random);
+        variables.extend(drawn.map_err(|reason| error_at(field.line, reason))?);
     }
     let text = replace_variables(source, &variables);
 
@@ -161,15 +151,15 @@ fn parse_with_seed(
     reader.parse().map_err(|(at, reason)| error_at(reader.line_number_at(at), reason))?;
 
     let mut lesson = reader.lesson;
-    match (&mut lesson.incident, field("vary:").next()) {
+    match (&mut lesson.incident, header.named("vary").next()) {
         (Some(incident), _) => {
             random.shuffle(&mut incident.question.choices);
             list_evidence_subjects(incident, lesson.brokers, lesson.dedicated_controllers)
                 .map_err(|(line, reason)| error_at(line, reason))?;
             lesson.seed = seed.unwrap_or(lesson.seed);
         }
-        (None, Some((_, number))) => {
-            return Err(error_at(number, "only an incident has variables".to_owned()));
+        (None, Some(field)) => {
+            return Err(error_at(field.line, "only an incident has variables".to_owned()));
         }
         (None, None) => {}
     }
@@ -245,6 +235,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     ) -> Result<(), ParseErrorAtOffset> {
         let source = self.source;
         let line = self.line_number_at(range.start);
+        if matches!(event, Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(_)))) {
+            check_fence(&source[range.clone()]).map_err(|reason| (range.start, reason))?;
+        }
+
         let opening = match &event {
             _ if text.is_in_quote() => "",
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) => &**tag,
@@ -375,33 +369,16 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         self.lesson.scenes.last_mut().expect("the first scene was opened").parts.push(part);
     }
 
-    /// Parses the header between the `---` at the beginning. It has its own parser, which would
-    /// take the text between two later rules for a header too.
+    /// Parses the header between the `---` at the beginning.
     fn parse_header(&mut self) -> Result<(), ParseErrorAtOffset> {
-        let mut events = Parser::new_ext(self.source, Options::ENABLE_YAML_STYLE_METADATA_BLOCKS)
-            .into_offset_iter();
-        let Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), header)) =
-            events.next()
-        else {
-            return Ok(());
-        };
+        let header = Header::read(self.source).map_err(|error| self.error_at_offset(error))?;
 
         // The main parser takes the header for text, so its events are skipped.
         while self.events.next_if(|(_, range)| range.start < header.end).is_some() {}
 
-        for (event, range) in events {
-            match event {
-                Event::Text(text) => {
-                    let mut at = range.start;
-                    for line in text.split_inclusive('\n') {
-                        parse_header_line(&mut self.lesson, line.trim())
-                            .map_err(|reason| (at, reason))?;
-                        at += line.len();
-                    }
-                }
-                Event::End(TagEnd::MetadataBlock(_)) => break,
-                _ => {}
-            }
+        for field in &header.fields {
+            apply_header_field(&mut self.lesson, field)
+                .map_err(|reason| self.error_at_offset((field.line, reason)))?;
         }
         Ok(())
     }
@@ -437,7 +414,17 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 _ => end = range.end,
             }
         }
-        self.parse_commands(outer.start..end)
+        let block = self.parse_commands(outer.start..end);
+
+        // A block without an end takes the text after it for commands, or for their output.
+        let has_text = match &block {
+            Ok(block) => block.expected.as_ref().is_some_and(|output| output.text.contains("\n\n")),
+            Err(_) => true,
+        };
+        match unclosed_fence_error(&self.source[outer.clone()]) {
+            Some(reason) if has_text => Err((outer.start, reason)),
+            _ => block,
+        }
     }
 
     /// Parses the commands in a comment. Lines that only direct the display are refused there.
@@ -569,12 +556,14 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
     let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
     let rest = rest.trim();
 
-    match verb {
+    let action = match verb {
         // A lesson's time passes only while a command runs, so `run until` is the same as `wait`.
         "run" if !rest.is_empty() && !rest.starts_with("until") => {
             SIMULATED_TIME.duration_parser()(rest).map(LessonScriptAction::Advance)
         }
-        "run" | "pause" | "step" | "rewind" | "branch" | "url" if !rest.starts_with("until") => {
+        "run" | "pause" | "step" | "rewind" | "branch" | "url" | "break"
+            if !rest.starts_with("until") =>
+        {
             Err(format!("`{verb}` is for the reader of a lesson: write `run 2s`"))
         }
         "pace" => SpeedFactor::from_str(rest)
@@ -587,25 +576,29 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
         "screenshot" => parse_screenshot(rest).map(LessonScriptAction::Screenshot),
         "mark" if !rest.is_empty() => Ok(LessonScriptAction::Mark(rest.to_owned())),
         "mark" => Err("`mark` needs a name".to_owned()),
-        _ => {
-            let parsed = match rest.strip_prefix("until ") {
-                Some(condition) if verb == "run" => parse_line(&format!("wait {condition}")),
-                _ => parse_line(text),
-            };
-            let command = parsed.map_err(|error| match error {
-                CommandParseError::Usage { reason, usage } if !usage.is_empty() => {
-                    format!("{reason} ({usage})")
-                }
-                error => error.to_string(),
-            })?;
+        _ => return parse_command(text, verb, rest),
+    };
+    action.map_err(|reason| explain_pasted_text(text, &reason).unwrap_or(reason))
+}
 
-            if command.is_console_local() {
-                return Err(format!("`{verb}` is about a console, not about a cluster"));
-            }
-            command.check_simulated_time()?;
-            Ok(LessonScriptAction::Command(Box::<Command>::new(command)))
+/// Parses a line of the command language, which consists of `verb` and `rest`.
+fn parse_command(text: &str, verb: &str, rest: &str) -> Result<LessonScriptAction, String> {
+    let parsed = match rest.strip_prefix("until ") {
+        Some(condition) if verb == "run" => parse_line(&format!("wait {condition}")),
+        _ => parse_line(text),
+    };
+    let command = parsed.map_err(|error| match error {
+        CommandParseError::Usage { reason, usage } if !usage.is_empty() => {
+            format!("{reason} ({usage})")
         }
+        error => error.to_string(),
+    })?;
+
+    if command.is_console_local() {
+        return Err(format!("`{verb}` is about a console, not about a cluster"));
     }
+    command.check_simulated_time()?;
+    Ok(LessonScriptAction::Command(Box::<Command>::new(command)))
 }
 
 #[cfg(test)]
@@ -771,11 +764,6 @@ mod tests {
             parse_lesson("a.md", "```kafkarium\nkill 1\n```\n").expect("the header is optional");
         assert_eq!((bare.title.as_str(), bare.brokers), ("a", 3));
         assert!(parse_error("```kafkarium\nsleep 1s\n```\n").ends_with("did you mean `run`?"));
-        assert_eq!(
-            parse_error("---\ntitle: a\nteaches: b\ncolour: red\n---\n"),
-            "a.md:4: `colour` is not a field of the header: title, teaches, level, needs, dedicated-controllers, racks, timing, set, at-most, seed, vary, \
-             checks, live, secure"
-        );
         let message = parse_error(&format!("{HEADER}```kafkarium\nrun 1s\nkil 2\n```\n"));
         assert_eq!(message, "a.md:10: no such command `kil`: did you mean `kill`?");
         assert!(parse_error(&format!("{HEADER}Text only.\n")).contains("nothing happens"));
@@ -790,6 +778,22 @@ mod tests {
             parse_error(&format!("{HEADER}```kafkarium\n! run 2s\n```\n"))
                 .contains("only a command can be refused")
         );
+    }
+
+    #[test]
+    fn what_an_editor_or_a_web_page_has_added_to_a_block_is_named() {
+        for (line, named) in [
+            ("$ kill 1", "begins with `$ `"),
+            ("produce t \\\n  --value a", "a backslash at the end"),
+            ("run 1s \\", "a backslash at the end"),
+            ("run\u{a0}1s", "non-breaking space"),
+            ("run 1s\u{200b}", "zero-width space"),
+            ("focus scene t high–watermark", "long dash"),
+            ("! produce t --value “a b”", "curly quote"),
+        ] {
+            let error = parse_error(&format!("```kafkarium\n{line}\n```\n"));
+            assert!(error.starts_with("a.md:2: ") && error.contains(named), "{error}");
+        }
     }
 
     proptest::proptest! {

@@ -50,6 +50,8 @@ pub struct Lesson {
     pub is_live: bool,
     /// Whether its cluster is secured as with `--secure`: then it only runs on a live cluster.
     pub is_secure: bool,
+    /// The fields of its header that belong to other programs, such as `tags`.
+    pub ignored_fields: Vec<String>,
     /// The plan of the simulated run that it is played in, with clients and faults, in the format
     /// of plan files; `None`: only the lesson's commands change the cluster.
     pub plan: Option<Arc<str>>,
@@ -92,6 +94,18 @@ pub struct Incident {
     pub other_solutions: Vec<LessonCommandBlock>,
     /// Tempting repairs, each of which fails a check.
     pub wrong_repairs: Vec<LessonCommandBlock>,
+}
+
+impl Incident {
+    /// All its blocks of commands.
+    fn blocks(&self) -> impl Iterator<Item = &LessonCommandBlock> {
+        let requirements = self.constraints.iter().chain(&self.symptom).chain(&self.checks);
+        [&self.setup, &self.cause, &self.solution]
+            .into_iter()
+            .chain(requirements.map(|requirement| &requirement.commands))
+            .chain(&self.other_solutions)
+            .chain(&self.wrong_repairs)
+    }
 }
 
 /// One requirement for the repair of an incident.
@@ -355,7 +369,25 @@ impl Lesson {
         self.command_blocks().flat_map(|block| &block.lines)
     }
 
-    /// Every block of such commands, in order.
+    /// Every command of the file, also the hidden ones and those of an incident.
+    pub fn all_commands(&self) -> impl Iterator<Item = &Command> {
+        let parts = self.scenes.iter().flat_map(|scene| &scene.parts);
+        let of_scenes = parts.filter_map(|part| match part {
+            LessonSceneElement::Commands(block) | LessonSceneElement::HiddenCommands(block) => {
+                Some(block)
+            }
+            LessonSceneElement::Text(_) | LessonSceneElement::Question(_) => None,
+        });
+        let of_incident = self.incident.iter().flat_map(|incident| incident.blocks());
+
+        let lines = of_scenes.chain(of_incident).flat_map(|block| &block.lines);
+        lines.filter_map(|line| match &line.action {
+            LessonScriptAction::Command(command) => Some(&**command),
+            _ => None,
+        })
+    }
+
+    /// Every block of the commands that change its cluster, in order.
     pub fn command_blocks(&self) -> impl Iterator<Item = &LessonCommandBlock> {
         self.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
             LessonSceneElement::Commands(block) => Some(block),

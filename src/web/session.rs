@@ -16,7 +16,9 @@ use crate::screen::TerminalScreen;
 use crate::start::{self, SlowMotion};
 use crate::{checks, panic_link};
 use kafkarium_command::WEB_PAGE;
-use kafkarium_player::{LessonBackend, RunLinkReplay, fill_in_outputs, parse_lesson};
+use kafkarium_player::{
+    LessonBackend, RunLinkReplay, fill_in_outputs, parse_lesson, simulator_refusal,
+};
 use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
 use kafkarium_text::{BomDecodingReader, TextFile};
 use kafkarium_tui::commands::palette_commands;
@@ -695,7 +697,8 @@ fn read_lesson(name: &str, bytes: &[u8]) -> Result<Lesson, String> {
     input.read_to_end(&mut decoded).map_err(|error| format!("{name}: {error}"))?;
     let file = TextFile::from_bytes(decoded, input.encoding())
         .map_err(|reason| format!("{name}: {reason}"))?;
-    parse_lesson(name, &file.text).map_err(|error| error.to_string())
+    let lesson = parse_lesson(name, &file.text).map_err(|error| error.to_string())?;
+    simulator_refusal(&lesson).map_or(Ok(lesson), |error| Err(error.to_string()))
 }
 
 fn modifiers(control: bool, alt: bool, shift: bool) -> KeyModifiers {

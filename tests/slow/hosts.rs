@@ -309,7 +309,7 @@ fn no_command_is_forgotten() {
 }
 
 /// The examples of every command that reaches a cluster: all of them, or only the first of each.
-fn examples(takes_all: bool) -> Vec<String> {
+pub(crate) fn examples(takes_all: bool) -> Vec<String> {
     let mut lines = Vec::new();
     for doc in command_docs() {
         lines.push(doc.example.clone());

@@ -84,6 +84,7 @@ impl HandoutArgs {
             .into_iter()
             .map(lesson_source::find_lesson)
             .collect::<Result<Vec<Lesson>, CliError>>()?;
+        lessons.iter().try_for_each(lesson_source::check_simulated)?;
 
         let title = if let [only] = &lessons[..] {
             escape_xml(&only.title)

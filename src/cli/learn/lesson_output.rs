@@ -22,15 +22,30 @@ pub(crate) fn print_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> CliResu
         output::print_text(&lesson::format_lesson_part(passage))
             .and_then(|()| ask_question(passage, host))
     };
-    if let Some(mismatch) = play_to_end(&mut player, host, print)? {
-        return Err(CliError::failed(mismatch));
+    match play_to_end(&mut player, host, print)? {
+        Some(mismatch) => Err(CliError::failed(mismatch)),
+        None => Ok(()),
     }
+}
 
-    let Some(next) = next_lesson(&player.lesson().name) else { return Ok(()) };
+/// Prints the built-in lesson that follows the one with this name, if there is one.
+pub(crate) fn print_next_lesson(name: &str) -> CliResult {
+    let Some(next) = next_lesson(name) else { return Ok(()) };
     output::print_text(&format!(
         "\nNext: {}. You learn {}.\n  kafkarium play {}",
         next.title, next.teaches, next.name
     ))
+}
+
+/// Names the fields of a lesson's header that have no effect, on standard error.
+pub(crate) fn print_ignored_fields(lesson: &Lesson) {
+    if !lesson.ignored_fields.is_empty() {
+        let fields = lesson.ignored_fields.join(", ");
+        output::print_notice(&format!(
+            "kafkarium: {}: ignored in the header: {fields}",
+            lesson.file
+        ));
+    }
 }
 
 /// Plays a lesson, and prints whether it holds.

@@ -2,7 +2,7 @@
 
 use super::open_target::OpenTarget;
 use crate::cli::common::input::read_text_file;
-use crate::cli::exit::{CliError, ExitStatus};
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use kafkarium_lessons::{LESSON_ALIASES, parse_builtin};
 use kafkarium_text::FileSizeLimit;
 use kafkarium_view::lesson_model::Lesson;
@@ -14,6 +14,11 @@ pub(crate) fn find_lesson(name: &str) -> Result<Lesson, CliError> {
         Some(OpenTarget::Lesson) | None => failure,
         Some(other) => CliError { reason: other.hint(name), ..failure },
     })
+}
+
+/// Refuses a lesson with a line that only real brokers can run, before it starts in the simulator.
+pub(crate) fn check_simulated(lesson: &Lesson) -> CliResult {
+    kafkarium_player::simulator_refusal(lesson).map_or(Ok(()), |error| Err(CliError::usage(error)))
 }
 
 /// Parses the built-in lesson with this name, or else the file at this path.

@@ -5,8 +5,11 @@
 //!
 //! Not here: the format of a lesson (`kafkarium_lessons`) and the player (`cluster::player`).
 
-use super::lesson_output::{check_lesson, format_check_progress, play_to_end, print_lesson};
-use super::lesson_source::find_lesson;
+use super::lesson_output::{
+    check_lesson, format_check_progress, play_to_end, print_ignored_fields, print_lesson,
+    print_next_lesson,
+};
+use super::lesson_source::{check_simulated, find_lesson};
 use super::play_attached::AttachedLessonCluster;
 use super::play_recorder::{self, LessonRecorder};
 use super::{incident, play_live, sim_progress};
@@ -146,6 +149,8 @@ impl PlayLessonArgs {
                 play_live::check_playable(name, has_reader)?;
             }
             output::print_warnings(lessons.iter().flat_map(play_live::script_warnings));
+        } else if !self.attached {
+            lessons.iter().try_for_each(check_simulated)?;
         }
         if self.cluster.is_named() && !self.attached {
             output::print_notice(
@@ -154,6 +159,8 @@ impl PlayLessonArgs {
         }
 
         if self.check {
+            lessons.iter().for_each(print_ignored_fields);
+
             // An incident takes half a minute on real brokers, so it is checked there only if it is
             // named.
             let all = lessons_and_incidents()
@@ -586,7 +593,13 @@ impl PlayLessonArgs {
             ));
         }
 
-        print_lesson(lesson, &mut *hosted.host)
+        let name = lesson.name.clone();
+        print_lesson(lesson, &mut *hosted.host)?;
+        match self.course_lessons().last() {
+            None => print_next_lesson(&name),
+            Some(last) if *last == name => output::print_text("\nThis is the end of the course."),
+            Some(_) => Ok(()),
+        }
     }
 }
 

@@ -7,7 +7,7 @@
 //! Not here: what a lesson does there (`kafkarium_player`), and what it may change
 //! (`kafkarium_attached`).
 
-use super::lesson_output::{check_lesson, format_check_progress, print_lesson};
+use super::lesson_output::{check_lesson, format_check_progress, print_lesson, print_next_lesson};
 use crate::cli::common::output;
 use crate::cli::common::signals::{ShutdownSignal, exit_as_if_killed};
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
@@ -183,7 +183,9 @@ impl<'a> AttachedLessonCluster<'a> {
                 if needs_node_command {
                     node_faults::confirm_on_stdin(&confirmed)?;
                 }
-                print_lesson(lesson, &mut host)
+                let name = lesson.name.clone();
+                print_lesson(lesson, &mut host)?;
+                print_next_lesson(&name)
             });
         };
 

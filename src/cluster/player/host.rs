@@ -8,8 +8,11 @@ use kafkarium_cluster::execute::read_status;
 use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::racks::Racks;
-use kafkarium_command::{BrokerCommand, ClusterPredicate, Command, Reply, StatusOptions};
+use kafkarium_command::{
+    BrokerCommand, ClusterPredicate, Command, ConsoleCommand, Reply, StatusOptions,
+};
 use kafkarium_engine::controller::timeouts::align_timeouts;
+use kafkarium_lessons::LessonParseError;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::timeline::{SimTimeline, TimedViolation};
@@ -59,8 +62,9 @@ pub trait LessonHost {
     fn inventory(&mut self) -> ClusterInventory {
         ClusterInventory::default()
     }
-    /// An independent copy of the cluster; `None` if this host cannot be copied.
-    fn fork(&self) -> Option<SimTimeline> {
+    /// An independent copy of the cluster, for the commands of a lesson; `None` if this host cannot
+    /// be copied.
+    fn fork(&self, _lesson: &Lesson) -> Option<SimTimeline> {
         None
     }
 }
@@ -103,22 +107,46 @@ fn interactive_run(lesson: &Lesson) -> SimRun {
     })
 }
 
-/// The simulated cluster at the start of a lesson.
-pub fn initial_timeline(lesson: &Lesson) -> SimTimeline {
-    // An observer makes a run slower.
-    let is_diagnosis = |command: &Command| {
+/// Whether a command of the lesson reports what only the observer knows. The console always has
+/// one, but it makes a run slower.
+fn needs_observer(lesson: &Lesson) -> bool {
+    lesson.all_commands().any(|command| {
         matches!(
             command,
-            Command::Status(StatusOptions { why: true, .. })
+            Command::Status(_)
                 | Command::Broker(BrokerCommand::Metrics)
+                | Command::Console(ConsoleCommand::Xray { .. })
         )
-    };
-    let needs_observer = lesson
-        .command_lines()
-        .any(|line| matches!(&line.action, LessonScriptAction::Command(command) if is_diagnosis(command)));
+    })
+}
 
+/// The first line of a lesson that works on real brokers but never on a simulated cluster, with
+/// the reason.
+pub fn simulator_refusal(lesson: &Lesson) -> Option<LessonParseError> {
+    // `secure: true` gives only real brokers an authorizer.
+    let sets_authorizer = lesson.settings.iter().any(|one| one.key == "authorizer.class.name");
+    let lacks_authorizer = lesson.is_secure && !sets_authorizer;
+
+    lesson.command_lines().filter(|line| !line.must_fail).find_map(|line| {
+        let LessonScriptAction::Command(command) = &line.action else { return None };
+        let why = match **command {
+            Command::Speed { .. } => "in a simulated cluster, write `pace 0.25` for slow motion",
+            Command::Status(StatusOptions { why: true, observe_for: Some(_), .. }) => {
+                "in a simulated cluster, leave out --for, and let time pass with `run`"
+            }
+            Command::User(_) => "a simulated cluster has no users",
+            Command::Acl(_) if lacks_authorizer => "a simulated cluster has no users",
+            _ => return None,
+        };
+        let reason = format!("`{}` needs --live: {why}", line.text);
+        Some(LessonParseError { file: lesson.file.clone(), line: line.number, reason })
+    })
+}
+
+/// The simulated cluster at the start of a lesson.
+pub fn initial_timeline(lesson: &Lesson) -> SimTimeline {
     let run = initial_sim_run(lesson);
-    if needs_observer { SimTimeline::with_observer(run) } else { SimTimeline::new(run) }
+    if needs_observer(lesson) { SimTimeline::with_observer(run) } else { SimTimeline::new(run) }
 }
 
 impl LessonHost for SimTimeline {
@@ -155,8 +183,12 @@ impl LessonHost for SimTimeline {
         SimTimeline::inventory(self)
     }
 
-    fn fork(&self) -> Option<SimTimeline> {
-        Some(self.clone_without_history())
+    fn fork(&self, lesson: &Lesson) -> Option<SimTimeline> {
+        Some(if needs_observer(lesson) {
+            self.clone_with_observer()
+        } else {
+            self.clone_without_history()
+        })
     }
 }
 

@@ -192,7 +192,7 @@ impl IncidentPlayer {
         host: &mut dyn LessonHost,
     ) -> Result<(), UnmetRepairRequirement> {
         let mut undo = Vec::new();
-        if let Some(mut copy) = host.fork() {
+        if let Some(mut copy) = host.fork(self.lesson()) {
             return self.run_checks(baseline, &mut copy, &mut undo);
         }
 
@@ -309,7 +309,7 @@ impl IncidentPlayer {
         }
 
         for wrong in &incident.wrong_repairs {
-            let Some(mut copy) = host.fork() else { break };
+            let Some(mut copy) = host.fork(self.lesson()) else { break };
             self.repair(wrong, &mut copy)?;
             if self.check_repair(&baseline, &mut copy).is_ok() {
                 return Err(self.mismatch(
@@ -326,7 +326,7 @@ impl IncidentPlayer {
                 .map_err(|unmet| self.mismatch(solution, unmet.requirement, unmet.observed))
         };
         for other in &incident.other_solutions {
-            if let Some(mut copy) = host.fork() {
+            if let Some(mut copy) = host.fork(self.lesson()) {
                 passes(other, &mut copy)?;
             }
         }
@@ -361,11 +361,11 @@ impl IncidentPlayer {
     ) -> Result<Vec<&'static str>, LessonMismatch> {
         let incident = self.incident();
         let mut refused = Vec::new();
-        let Some(mut repaired) = host.fork() else { return Ok(refused) };
+        let Some(mut repaired) = host.fork(self.lesson()) else { return Ok(refused) };
         repaired.advance_time(REACTION_TIME);
 
         for Shortcut { name, check, lines } in shortcuts(&repaired.inventory()) {
-            let mut copy = repaired.clone_without_history();
+            let mut copy = repaired.clone_with_observer();
             if !incident.standard_checks.contains(&check) || !take_shortcut(&lines, &mut copy) {
                 continue;
             }

@@ -41,7 +41,7 @@ use kafkarium_view::lesson_model::Lesson;
 pub use attached_host::{AttachedLessonHost, unplayable_reason};
 #[cfg(not(target_family = "wasm"))]
 pub use class::ClassIncident;
-pub use host::{LessonHost, initial_timeline, is_same_output, lesson_racks};
+pub use host::{LessonHost, initial_timeline, is_same_output, lesson_racks, simulator_refusal};
 pub use incident::{IncidentBaseline, IncidentPlayer, UnmetRepairRequirement};
 pub use lesson_backend::{ClusterLesson, LessonBackend, LessonSimRunner, new_incident_seed};
 #[cfg(not(target_family = "wasm"))]

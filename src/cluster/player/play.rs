@@ -286,7 +286,7 @@ impl LessonPlayer {
             };
 
             // An aside must not change the lesson's cluster.
-            let mut copy = host.fork();
+            let mut copy = host.fork(&lesson);
             if copy.is_none() && !block.lines.iter().all(is_read_only) {
                 continue;
             }

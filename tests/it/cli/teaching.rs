@@ -1,6 +1,6 @@
 //! An incident as lines of text, and a handout.
 
-use crate::support::cli::run_with_stdin;
+use crate::support::cli::{home, run, run_with_stdin};
 
 #[test]
 fn an_incident_is_solved_with_lines_of_text() {
@@ -75,4 +75,19 @@ fn a_handout_has_pictures_keeps_text_as_text_and_has_the_answers_last() {
     for secret in ["Right: Another broker has it", "disk heal", "What happened"] {
         assert!(answers.contains(secret) && !body.contains(secret), "{secret}");
     }
+}
+
+#[test]
+fn a_check_names_the_fields_of_an_editor_and_the_shell_names_its_dashes() {
+    let home = home();
+    let source = "---\ntags:\n  - kafka\ndate: 2026-05-04\n---\n```kafkarium\nrun 1ms\n```\n";
+    let file = home.path().join("talk.md");
+    std::fs::write(&file, source).expect("a file");
+
+    let checked = run(home.path(), &["play", "--check", &file.to_string_lossy()]);
+    assert_eq!(checked.code, Some(0), "{checked:?}");
+    assert!(checked.stderr.contains("ignored in the header: tags, date"), "{checked:?}");
+
+    let pasted = run(home.path(), &["play", "talk.md", "–check", "--seeds", "2"]);
+    assert!(pasted.stderr.contains("the long dash – (U+2013): type -"), "{pasted:?}");
 }

@@ -1,6 +1,7 @@
 //! The keys of the Learn screen. Keys for faults act on the lesson's cluster, after `t`.
 
 use super::page::PageText;
+use super::sequel::LessonSequel;
 use super::update::{self, run_if_free_play, run_if_lesson_open};
 use crate::key_binding::KeyBindingRequirement::Simulation;
 use crate::key_binding::{
@@ -12,7 +13,6 @@ use crate::keymap::{
 use crate::model::Model;
 use crate::update::actions::{open_consume_form, open_new_topic_form, open_produce_form};
 use crate::update::changes;
-use kafkarium_lessons::next_lesson;
 use kafkarium_view::{LessonState, LessonView};
 
 /// The key bindings of this screen.
@@ -137,12 +137,11 @@ fn enter_hint(model: &Model) -> &'static str {
         LessonState::Finished if lesson.incident.is_some() => "next incident",
         LessonState::Asking => "show the answer",
         LessonState::Running(_) => label_if(model.view.host.world.is_some(), "hurry"),
-        LessonState::Finished
-            if model.learn.next_title.is_none() && next_lesson(&lesson.lesson.name).is_none() =>
-        {
-            "all lessons"
-        }
-        LessonState::Finished => "next lesson",
+        LessonState::Finished => match LessonSequel::of(model, lesson) {
+            LessonSequel::EndOfCourse => "",
+            LessonSequel::Nothing if model.learn.next_title.is_none() => "all lessons",
+            LessonSequel::Nothing | LessonSequel::Lesson(_) => "next lesson",
+        },
         LessonState::Waiting => "continue",
     }
 }

@@ -9,6 +9,7 @@ pub mod list;
 mod page;
 mod picture;
 pub(crate) mod presenter;
+mod sequel;
 mod state;
 mod steps;
 pub mod text;

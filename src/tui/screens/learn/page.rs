@@ -10,6 +10,7 @@
 //! Not here: the rows of a paragraph or a command (`text`).
 
 use super::layout::{LessonLayout, is_presented};
+use super::sequel::LessonSequel;
 use super::steps::{
     ends_in_deferred_introduction, has_unfinished_line, is_command, is_introduction,
     is_plain_prose, visible_pages,
@@ -288,7 +289,9 @@ impl Paginator<'_> {
             }
         }
 
-        let mut text = RenderedLesson::of_pages(lesson, &pages, &model.theme, layout.text.width);
+        let sequel = LessonSequel::of(model, lesson);
+        let mut text =
+            RenderedLesson::of_pages(lesson, &pages, sequel, &model.theme, layout.text.width);
 
         // The reader knows the introduction, so it steps back behind new text.
         if introduction.is_some() && !self.is_introduction_new() && !new.iter().all(is_command) {
@@ -308,7 +311,8 @@ impl Paginator<'_> {
         }
 
         // An audience has no score, and the presenter chooses the next lesson.
-        if lesson.state != LessonState::Finished || !is_presented(model) {
+        let ends_course = matches!(sequel, LessonSequel::EndOfCourse);
+        if lesson.state != LessonState::Finished || !is_presented(model) || ends_course {
             let mut status = Vec::new();
             for index in text.status..text.rows.len() {
                 self.push_row(&mut status, &text, index, false);

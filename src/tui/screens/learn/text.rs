@@ -3,6 +3,7 @@
 //! Invariants: a pure function of the lesson, the theme and the width, so that drawing and
 //! scrolling agree on page breaks.
 
+use super::sequel::LessonSequel;
 use super::steps::visible_pages;
 use crate::glyphs;
 use crate::pen::{StyledText, split_to_width, styled, width};
@@ -10,7 +11,6 @@ use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::{self, StyledLine};
 use crate::widgets::text_table::table_rows;
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, ProduceOrStopCommand};
-use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{
     LessonFocus, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph,
     ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
@@ -57,18 +57,21 @@ pub(super) fn choice_keys(count: usize) -> String {
 impl RenderedLesson {
     /// The rows of the present scene, so far.
     pub fn new(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
-        RenderedLesson::of_pages(lesson, &lesson.pages, theme, cells.clamp(8, MAX_WIDTH))
+        let sequel = LessonSequel::in_list(lesson);
+        RenderedLesson::of_pages(lesson, &lesson.pages, sequel, theme, cells.clamp(8, MAX_WIDTH))
     }
 
     /// The same with a row for each paragraph, for a front end that wraps text itself.
     pub fn unwrapped(lesson: &LessonView, theme: &Theme) -> RenderedLesson {
-        RenderedLesson::of_pages(lesson, visible_pages(lesson), theme, UNWRAPPED_WIDTH)
+        let sequel = LessonSequel::in_list(lesson);
+        RenderedLesson::of_pages(lesson, visible_pages(lesson), sequel, theme, UNWRAPPED_WIDTH)
     }
 
     /// The rows of some pages, and of the lesson's state.
     pub fn of_pages(
         lesson: &LessonView,
         pages: &[LessonPage],
+        sequel: LessonSequel,
         theme: &Theme,
         cells: u16,
     ) -> RenderedLesson {
@@ -103,7 +106,7 @@ impl RenderedLesson {
         }
 
         text.status = text.rows.len();
-        text.push_lesson_status(lesson, theme, cells);
+        text.push_lesson_status(lesson, sequel, theme, cells);
         text
     }
 
@@ -287,7 +290,13 @@ impl RenderedLesson {
 
     /// Adds what follows the pages: the running command, the reason of a failure, or the end with
     /// the score.
-    fn push_lesson_status(&mut self, lesson: &LessonView, theme: &Theme, cells: u16) {
+    fn push_lesson_status(
+        &mut self,
+        lesson: &LessonView,
+        sequel: LessonSequel,
+        theme: &Theme,
+        cells: u16,
+    ) {
         match &lesson.state {
             LessonState::Running(_) | LessonState::Finished if lesson.incident.is_some() => {}
             LessonState::Running(_) => {
@@ -327,6 +336,13 @@ impl RenderedLesson {
                     );
                 }
             }
+            LessonState::Finished if matches!(sequel, LessonSequel::EndOfCourse) => {
+                self.push_blank_row();
+                let badge = styled(" The end ", theme.badge_style(ColorRole::Sync));
+                let text = " That was the last lesson of the course. Press q to quit.";
+                let pieces = [badge, styled(text, theme.fg(ColorRole::Text))];
+                self.push_wrapped(styled("", theme.fg(ColorRole::Text)), &pieces, cells);
+            }
             LessonState::Finished => {
                 self.push_blank_row();
                 let mut end = vec![styled(" The end ", theme.badge_style(ColorRole::Sync))];
@@ -336,7 +352,7 @@ impl RenderedLesson {
                 }
                 self.rows.push(end);
 
-                if let Some(next) = next_lesson(&lesson.lesson.name) {
+                if let LessonSequel::Lesson(next) = sequel {
                     let pieces = [
                         styled("Next: ", theme.fg(ColorRole::Dim)),
                         styled(next.title.as_str(), theme.bold(ColorRole::Text)),

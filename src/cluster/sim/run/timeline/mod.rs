@@ -151,6 +151,11 @@ impl SimTimeline {
         }
     }
 
+    /// A copy of this moment that cannot go back, with a copy of the observer.
+    pub fn clone_with_observer(&self) -> SimTimeline {
+        SimTimeline { observer: self.observer.clone(), ..self.clone_without_history() }
+    }
+
     /// A timeline at its beginning, with an observer.
     pub fn with_observer(mut run: SimRun) -> SimTimeline {
         let observer = Some(Box::new(SimObserver::new(&mut run.world)));
