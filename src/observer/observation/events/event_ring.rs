@@ -25,6 +25,8 @@ const COMBINED_MAX: usize = 10_000;
 const LINKS_MAX: usize = 65_536;
 /// The maximum number of entries in a timeline.
 const TIMELINE_MAX: usize = 200;
+/// How many of the newest entries a full timeline keeps, whatever they are about.
+const TIMELINE_NEWEST: usize = 50;
 /// The approximate size in memory of an ongoing entry.
 const OPEN_BYTES: usize = 48;
 /// Similar entries within this time are combined, in milliseconds.
@@ -179,6 +181,71 @@ impl ClusterEvent {
             partition: self.partition.clone(),
         }
     }
+}
+
+/// How long a full timeline keeps an entry, the first to leave first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum TimelinePriority {
+    /// A stall that is over has neither a line nor a mark.
+    Hidden,
+    Past,
+    /// It describes the present.
+    Ongoing,
+    PastFault,
+    OngoingFault,
+    Newest,
+}
+
+/// Leaves at most [`TIMELINE_MAX`] entries, in their order. Returns how many visible ones have
+/// left.
+fn drop_least_important(entries: &mut Vec<&ClusterEvent>, now_ms: u64) -> usize {
+    let excess = entries.len().saturating_sub(TIMELINE_MAX);
+    if excess == 0 {
+        return 0;
+    }
+
+    let mut ranked = Vec::new();
+    let mut visible_count = 0;
+    for entry in entries.iter().rev() {
+        let is_ongoing = entry.is_ongoing_at(now_ms);
+        let priority = match (is_fault(entry.kind), is_ongoing) {
+            (_, false) if entry.kind == TimelineEventKind::HighWatermarkStalled => {
+                TimelinePriority::Hidden
+            }
+            _ if visible_count < TIMELINE_NEWEST => TimelinePriority::Newest,
+            (false, false) => TimelinePriority::Past,
+            (false, true) => TimelinePriority::Ongoing,
+            (true, false) => TimelinePriority::PastFault,
+            (true, true) => TimelinePriority::OngoingFault,
+        };
+        visible_count += usize::from(priority != TimelinePriority::Hidden);
+        ranked.push((priority, entry.id));
+    }
+
+    ranked.sort();
+    ranked.truncate(excess);
+    let leaving: BTreeSet<u64> = ranked.iter().map(|(_, id)| *id).collect();
+    entries.retain(|entry| !leaving.contains(&entry.id));
+    ranked.iter().filter(|(priority, _)| *priority != TimelinePriority::Hidden).count()
+}
+
+/// Kinds that a user causes by injecting a fault, or by ending one.
+fn is_fault(kind: TimelineEventKind) -> bool {
+    use TimelineEventKind as Kind;
+    matches!(
+        kind,
+        Kind::BrokerDied
+            | Kind::BrokerStopped
+            | Kind::BrokerStarting
+            | Kind::Suspended
+            | Kind::Resumed
+            | Kind::LinkCut
+            | Kind::LinkSlow
+            | Kind::LinkLossy
+            | Kind::DiskSlow
+            | Kind::DiskFault
+            | Kind::Healed
+    )
 }
 
 /// Kinds that happen to many partitions at once.
@@ -674,15 +741,9 @@ impl EventRing {
                 || of_users.range(near).next().is_none()
         });
 
-        // What still lasts is dropped last, because it describes the present.
-        let dropped = shown.len().saturating_sub(TIMELINE_MAX);
-        if dropped > 0 {
-            shown.sort_by_key(|entry| entry.is_ongoing_at(now_ms));
-            shown[dropped..].sort_by_key(|entry| entry.id);
-        }
-
+        let dropped = drop_least_important(&mut shown, now_ms);
         let mut events: Vec<TimelineEvent> =
-            shown[dropped..].iter().map(|entry| entry.to_timeline_event(now_ms)).collect();
+            shown.iter().map(|entry| entry.to_timeline_event(now_ms)).collect();
         events.sort_by_key(|event| event.at_ms);
         Timeline {
             end_ms: now_ms,
@@ -748,6 +809,35 @@ mod tests {
         events.end_for_partition(TimelineEventKind::LeaderLost, partition(49).0, 3_500);
         let lost = events.timeline(4_000, 60_000).events[1].clone();
         assert_eq!((lost.ongoing, lost.until_ms), (false, Some(3_500)));
+    }
+
+    #[test]
+    fn a_full_timeline_drops_hidden_stalls_first_and_faults_last() {
+        use TimelineEventKind::{GroupStable, HighWatermarkStalled, LeaderElected, LinkCut};
+        let mut events = EventRing::default();
+        let mut now_ms = 0;
+        let mut add = |kind, count| {
+            for _ in 0..count {
+                now_ms += 1_000;
+                let event = new(&mut events, now_ms, kind, None, None);
+                events.add_or_merge(event);
+            }
+            let timeline = events.timeline(now_ms, u64::MAX);
+            assert!(timeline.events.len() <= TIMELINE_MAX);
+            (Vec::from_iter(timeline.events.iter().map(|event| event.kind)), timeline.dropped)
+        };
+
+        add(LinkCut, 1);
+        add(LeaderElected, 1);
+        let (kinds, dropped) = add(HighWatermarkStalled, 300);
+        assert_eq!((&kinds[..2], dropped), (&[LinkCut, LeaderElected][..], 0));
+
+        let (kinds, dropped) = add(GroupStable, 300);
+        assert_eq!((&kinds[..2], dropped), (&[LinkCut, GroupStable][..], 102));
+
+        // Many faults do not hide what happens now.
+        add(LinkCut, 300);
+        assert_eq!(add(LeaderElected, 1).0.last(), Some(&LeaderElected));
     }
 
     #[test]
