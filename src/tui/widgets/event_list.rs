@@ -39,7 +39,12 @@ impl<'a> EventLine<'a> {
             (Some(one), Some(other)) => one.abs_diff(other) <= SAME_MOMENT_MS,
             (one, other) => one == other,
         };
-        own.kind == event.kind && own.at_ms.abs_diff(event.at_ms) <= SAME_MOMENT_MS && is_same_end
+
+        // Changes of topics are of many kinds, and those of one kind are a single event already.
+        own.kind == event.kind
+            && own.kind != TimelineEventKind::TopicChanged
+            && own.at_ms.abs_diff(event.at_ms) <= SAME_MOMENT_MS
+            && is_same_end
     }
 
     /// The time, the texts that fit into `cells`, and how the events have ended. A selected line

@@ -5,6 +5,8 @@ use crate::support::console::assert_shows;
 use crate::support::console::simulated::{SimConsoles, SimulatedConsole};
 use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{Theme, ThemeName};
@@ -211,4 +213,18 @@ fn a_replay_is_stepped_rewound_branched_and_left() {
     terminal.keys("q");
     assert_eq!(terminal.wait_exit(), 0);
     terminal.assert_restored();
+}
+
+#[test]
+fn the_timeline_merges_only_changes_of_topics_that_are_of_one_kind() {
+    let mut sim = InteractiveSim::new(SimRun::interactive(1, 3), 1);
+    for line in ["topic create a", "topic create b", "topic create c", "topic delete a", "run 1s"] {
+        let command = kafkarium_command::parse_line(line).expect(line);
+        assert!(sim.execute(command).is_success(), "{line}");
+    }
+
+    let view = sim.view(&kafkarium_view::ViewRequest { window_ms: 60_000, ..Default::default() });
+    let texts = view.timeline.events.iter().map(|event| event.text.as_str());
+    let changes: Vec<&str> = texts.filter(|text| text.contains("topic")).collect();
+    assert_eq!(changes, ["3 topics created", "topic a deleted"]);
 }

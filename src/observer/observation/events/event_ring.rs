@@ -12,6 +12,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
 use kafkarium_view::{
     BrokerState, PartitionCount, PartitionName, Timeline, TimelineEvent, TimelineEventKind,
+    is_internal,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
@@ -78,13 +79,19 @@ pub(crate) struct ClusterEvent {
     pub(super) group: Option<String>,
 }
 
-/// What an explanation needs to know of an event, beyond its kind.
+/// What an explanation or a summary needs to know of an event, beyond its kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum EventDetail {
     Killed,
     PowerLost,
     Fenced(FencingReason),
     AuthorizationFailed,
+    TopicCreated,
+    TopicDeleted,
+    Reassigned,
+    LogDirChanged,
+    Compacted,
+    Repaired,
 }
 
 impl EventDetail {
@@ -100,6 +107,15 @@ impl EventDetail {
         match kind {
             EventKind::BrokerFenced { reason, .. } => Some(EventDetail::Fenced(*reason)),
             EventKind::AuthorizationFailed { .. } => Some(EventDetail::AuthorizationFailed),
+            // An internal topic does not count among those that a user has created.
+            EventKind::TopicCreated { topic, .. } if !is_internal(topic) => {
+                Some(EventDetail::TopicCreated)
+            }
+            EventKind::TopicDeleted { .. } => Some(EventDetail::TopicDeleted),
+            EventKind::ReassignmentDone { .. } => Some(EventDetail::Reassigned),
+            EventKind::LogDirChanged { .. } => Some(EventDetail::LogDirChanged),
+            EventKind::LogCleaned { .. } => Some(EventDetail::Compacted),
+            EventKind::LogRepaired { .. } => Some(EventDetail::Repaired),
             _ => None,
         }
     }
@@ -152,12 +168,16 @@ impl ClusterEvent {
                 Some(broker) => format!("broker {broker} truncated its log of {partitions}"),
                 None => format!("logs of {partitions} were truncated"),
             },
-            TimelineEventKind::TopicChanged if n == 2 => {
-                format!("{} and one more change of topics", self.text)
-            }
-            TimelineEventKind::TopicChanged => {
-                format!("{} and {} more changes of topics", self.text, n - 1)
-            }
+            TimelineEventKind::TopicChanged => match self.detail {
+                Some(EventDetail::TopicCreated) => format!("{n} topics created"),
+                Some(EventDetail::TopicDeleted) => format!("{n} topics deleted"),
+                Some(EventDetail::Reassigned) => format!("{partitions} reassigned"),
+                Some(EventDetail::LogDirChanged) => format!("{n} logs moved to another directory"),
+                Some(EventDetail::Compacted) => format!("{n} logs compacted"),
+                Some(EventDetail::Repaired) => format!("{n} logs have all of their records again"),
+                // An older recording has merged changes of any kind.
+                _ => format!("{n} changes of topics"),
+            },
             _ => format!("{} ×{n}", self.text),
         }
     }
@@ -361,7 +381,7 @@ impl EventRing {
         let partition = new.partition.as_ref().map(|(id, _)| *id);
         let single = self.new_entry(&new, source);
 
-        let id = match self.find_merge_target(&new) {
+        let id = match self.find_merge_target(&new, single.detail) {
             Some(id) => {
                 // An ISR can change twice within one entry.
                 let is_isr_change = matches!(
@@ -517,8 +537,10 @@ impl EventRing {
     }
 
     /// The entry that a new one is combined with.
-    fn find_merge_target(&self, new: &NewClusterEvent) -> Option<u64> {
-        if !is_mergeable(new.kind) {
+    fn find_merge_target(&self, new: &NewClusterEvent, detail: Option<EventDetail>) -> Option<u64> {
+        // Only the detail says how a topic has changed.
+        let is_unspecific = new.kind == TimelineEventKind::TopicChanged && detail.is_none();
+        if !is_mergeable(new.kind) || is_unspecific {
             return None;
         }
 
@@ -531,7 +553,7 @@ impl EventRing {
                 && new.cause.is_some()
                 && entry.cause == new.cause
                 && entry.last_at_ms.abs_diff(new.at_ms) <= REPAIR_WINDOW_MS;
-            entry.kind == new.kind
+            (entry.kind, entry.detail) == (new.kind, detail)
                 && (is_same_repair
                     || is_next_step
                     || (distance_ms <= MERGE_WINDOW_MS && entry.cause == new.cause))
