@@ -269,12 +269,7 @@ fn only_storage_opens_the_files_of_a_store() {
 fn all_output_is_escaped_for_terminals() {
     // The console draws its own sequences. A test's runner captures only what the kit prints with
     // the macros.
-    let may = [
-        "src/text/escape.rs",
-        "src/tui/terminal/mod.rs",
-        "src/tui/terminal/recording.rs",
-        "src/kit/lib.rs",
-    ];
+    let may = ["src/text/escape.rs", "src/tui/terminal/output.rs", "src/kit/lib.rs"];
     let is_exempt = |path: &Path| {
         may.iter().any(|file| path.ends_with(file)) || path.to_string_lossy().contains("tests")
     };

@@ -133,17 +133,28 @@ impl PtyTerminal {
         self.child.signal(signal);
     }
 
-    /// Whether the terminal passes complete lines and echoes input, as shells need it.
-    pub(crate) fn is_cooked(&self) -> bool {
-        use rustix::termios::LocalModes;
+    /// The end of the terminal that the program has.
+    fn open_device(&self) -> std::fs::File {
         let path = rustix::pty::ptsname(&self.pty, Vec::new()).expect("a terminal has a name");
         let no_controlling_terminal = rustix::fs::OFlags::NOCTTY.bits() as i32;
-        let terminal = std::fs::OpenOptions::new()
+        std::fs::OpenOptions::new()
             .read(true)
             .custom_flags(no_controlling_terminal)
             .open(std::ffi::OsStr::from_bytes(path.to_bytes()))
-            .expect("the terminal can be opened");
-        let modes = rustix::termios::tcgetattr(&terminal).expect("a terminal").local_modes;
+            .expect("the terminal can be opened")
+    }
+
+    /// Blocks every write of the program, as a dropped ssh connection does.
+    #[allow(dead_code, reason = "a benchmark does not")]
+    pub(crate) fn stop_output(&self) {
+        rustix::termios::tcflow(self.open_device(), rustix::termios::Action::OOff)
+            .expect("a terminal");
+    }
+
+    /// Whether the terminal passes complete lines and echoes input, as shells need it.
+    pub(crate) fn is_cooked(&self) -> bool {
+        use rustix::termios::LocalModes;
+        let modes = rustix::termios::tcgetattr(self.open_device()).expect("a terminal").local_modes;
         modes.contains(LocalModes::ICANON | LocalModes::ECHO)
     }
 

@@ -14,6 +14,7 @@ mod clipboard;
 mod decoder;
 mod events;
 pub mod formats;
+mod output;
 mod recording;
 pub mod run;
 pub mod saving;
@@ -33,6 +34,7 @@ use crossterm::terminal::{
 use decoder::TerminalEvent;
 use kafkarium_base::panics::is_expected;
 use kafkarium_text::escape;
+use output::TerminalOutput;
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, channel};
@@ -61,7 +63,7 @@ pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
     // After a stop the shell has reset the terminal, but crossterm still counts it as raw.
     disable_raw_mode()?;
     enable_raw_mode()?;
-    let mut out = io::stdout();
+    let mut out = TerminalOutput;
     execute!(out, EnterAlternateScreen, Hide, EnableBracketedPaste)?;
     if mouse {
         execute!(out, EnableMouseCapture)?;
@@ -75,7 +77,7 @@ pub fn restore() {
     if !ACTIVE.swap(false, Ordering::SeqCst) || !is_in_foreground() {
         return;
     }
-    let mut out = io::stdout();
+    let mut out = TerminalOutput;
     let _ = execute!(
         out,
         EndSynchronizedUpdate,
@@ -103,22 +105,22 @@ fn is_in_foreground() -> bool {
 
 /// Handles the mouse, or leaves it to the terminal.
 fn set_mouse_capture(on: bool) -> io::Result<()> {
-    let mut out = io::stdout();
+    let mut out = TerminalOutput;
     if on { execute!(out, EnableMouseCapture) } else { execute!(out, DisableMouseCapture) }
 }
 
 /// Begins a frame that the terminal shows at once when it ends.
 fn begin_frame() -> io::Result<()> {
-    crossterm::queue!(io::stdout(), BeginSynchronizedUpdate)
+    crossterm::queue!(TerminalOutput, BeginSynchronizedUpdate)
 }
 
 fn end_frame() -> io::Result<()> {
-    execute!(io::stdout(), EndSynchronizedUpdate)
+    execute!(TerminalOutput, EndSynchronizedUpdate)
 }
 
 /// Asks the terminal to put a text on its clipboard (OSC 52).
 fn request_copy(text: &str) -> io::Result<()> {
-    let mut out = io::stdout();
+    let mut out = TerminalOutput;
     write!(out, "\x1b]52;c;{}\x07", BASE64_STANDARD.encode(text))?;
     out.flush()
 }
@@ -165,7 +167,7 @@ pub struct TerminalFeatures {
 /// Every terminal answers the second query, which ends the wait. The symbol is in the first row,
 /// and is erased.
 pub fn probe_features(timeout: Duration) -> TerminalFeatures {
-    let mut out = io::stdout();
+    let mut out = TerminalOutput;
     let started = Instant::now();
     if write!(out, "\x1b]11;?\x07\x1b[H◆\x1b[6n").and_then(|()| out.flush()).is_err() {
         return TerminalFeatures::default();
@@ -238,6 +240,9 @@ fn listen_for_signals() -> io::Result<Receiver<UnixSignal>> {
                 if send.send(signal).is_err() {
                     return;
                 }
+                if matches!(signal, UnixSignal::Terminate | UnixSignal::HangUp) {
+                    output::limit_writes();
+                }
             }
         });
     })?;
@@ -247,6 +252,8 @@ fn listen_for_signals() -> io::Result<Receiver<UnixSignal>> {
 /// Stops this process and the others in its pipeline, as `Ctrl-Z` does. Returns after `fg`.
 fn suspend_process() {
     restore();
-    let _ = writeln!(io::stdout(), "The cluster is paused with the console. fg resumes both.");
+    let mut out = TerminalOutput;
+    let _ = writeln!(out, "The cluster is paused with the console. fg resumes both.")
+        .and_then(|()| out.flush());
     let _ = rustix::process::kill_current_process_group(rustix::process::Signal::TSTP);
 }

@@ -10,13 +10,14 @@
 use super::animation::Animation;
 use super::asciicast::{self, AsciicastWriter};
 use super::formats::{self, AsciicastVersion};
+use super::output::TerminalOutput;
 use crate::draw::draw_for_file;
 use crate::model::Model;
 use crate::screenshot::Frame;
 use crate::theme::Theme;
 use std::cell::RefCell;
 use std::fs::File;
-use std::io::{self, BufWriter, Stdout, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -30,7 +31,6 @@ type CaptureBuffer = Rc<RefCell<Option<Vec<u8>>>>;
 
 /// The output to the terminal, with a copy for the recording.
 pub(crate) struct TeeStdout {
-    out: BufWriter<Stdout>,
     captured: CaptureBuffer,
 }
 
@@ -41,16 +41,13 @@ pub(crate) struct TerminalOutputCapture(CaptureBuffer);
 impl TeeStdout {
     /// The output to the terminal, which is copied while `capture` is open.
     pub(crate) fn new(capture: &TerminalOutputCapture) -> TeeStdout {
-        TeeStdout {
-            out: BufWriter::with_capacity(1 << 16, io::stdout()),
-            captured: Rc::clone(&capture.0),
-        }
+        TeeStdout { captured: Rc::clone(&capture.0) }
     }
 }
 
 impl Write for TeeStdout {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let count = self.out.write(bytes)?;
+        let count = TerminalOutput.write(bytes)?;
         if let Some(captured) = &mut *self.captured.borrow_mut() {
             captured.extend_from_slice(&bytes[..count]);
         }
@@ -58,7 +55,7 @@ impl Write for TeeStdout {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.out.flush()
+        TerminalOutput.flush()
     }
 }
 

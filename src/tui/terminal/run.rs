@@ -1,8 +1,8 @@
 //! The console in a terminal: reads events, shows the frames of a [`ConsoleModelDriver`], and runs
 //! the commands that need a terminal or a file.
 //!
-//! Invariants: one thread, without async. All waiting events are processed before one frame is
-//! drawn. The terminal is restored however the loop ends.
+//! Invariants: one thread, without async, which waits for each write (`output`). All waiting events
+//! are processed before one frame is drawn. The terminal is restored however the loop ends.
 //!
 //! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing
 //! (`draw`).

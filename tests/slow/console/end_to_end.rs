@@ -322,3 +322,18 @@ fn the_readers_of_the_demo_can_be_paused_slowed_and_killed() {
     assert_eq!(terminal.wait_exit(), 0);
     terminal.assert_restored();
 }
+
+#[test]
+fn a_signal_ends_the_program_behind_a_terminal_that_takes_no_output() {
+    let home = tempfile::tempdir().expect("a folder");
+    let mut simulated = kafkarium_command(home.path());
+    simulated.args(["up", "--sim", "--empty"]);
+
+    for command in [up_command(home.path(), &["--empty"]), simulated] {
+        let mut terminal = PtyTerminal::start(command, 100, 30);
+        terminal.wait_for_text("Topics");
+        terminal.stop_output();
+        terminal.signal(rustix::process::Signal::TERM);
+        assert_eq!(terminal.wait_exit(), 0);
+    }
+}
