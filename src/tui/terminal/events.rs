@@ -14,6 +14,10 @@ use std::time::{Duration, Instant};
 
 /// For how long after a query its response is expected.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause after which a terminal counts as having sent its last mouse report.
+const QUIET_TIME: Duration = Duration::from_millis(100);
+/// The longest wait for that pause.
+const DISCARD_TIME_MAX: Duration = Duration::from_secs(1);
 
 struct InputReader {
     decoder: InputDecoder,
@@ -76,6 +80,17 @@ pub(super) fn read(limit: Duration) -> io::Result<Vec<TerminalEvent>> {
         reader.queried_at = None;
     }
     Ok(events)
+}
+
+/// Reads and drops input until it pauses. It takes no lock, because it also runs after a panic.
+pub(super) fn discard_until_quiet() {
+    let started_at = Instant::now();
+    let mut bytes = [0; 4_096];
+    while started_at.elapsed() < DISCARD_TIME_MAX && wait_for_input(QUIET_TIME).unwrap_or(false) {
+        if !matches!(rustix::io::read(io::stdin(), &mut bytes), Ok(1..) | Err(Errno::INTR)) {
+            return;
+        }
+    }
 }
 
 /// Whether there are bytes to read within a time. A signal ends the wait.

@@ -46,6 +46,7 @@ use std::time::{Duration, Instant};
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 static ACTIVE: AtomicBool = AtomicBool::new(false);
+static HAS_MOUSE: AtomicBool = AtomicBool::new(false);
 static CONSOLE_THREAD: Mutex<Option<ThreadId>> = Mutex::new(None);
 static OTHER_PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
@@ -66,7 +67,7 @@ pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
     let mut out = TerminalOutput;
     execute!(out, EnterAlternateScreen, Hide, EnableBracketedPaste)?;
     if mouse {
-        execute!(out, EnableMouseCapture)?;
+        set_mouse_capture(true)?;
     }
     Ok(())
 }
@@ -77,15 +78,14 @@ pub fn restore() {
     if !ACTIVE.swap(false, Ordering::SeqCst) || !is_in_foreground() {
         return;
     }
+
+    // The terminal sends reports until it has read this, and the shell would get them as text.
+    if HAS_MOUSE.load(Ordering::SeqCst) && set_mouse_capture(false).is_ok() {
+        events::discard_until_quiet();
+    }
+
     let mut out = TerminalOutput;
-    let _ = execute!(
-        out,
-        EndSynchronizedUpdate,
-        DisableMouseCapture,
-        DisableBracketedPaste,
-        LeaveAlternateScreen,
-        Show
-    );
+    let _ = execute!(out, EndSynchronizedUpdate, DisableBracketedPaste, LeaveAlternateScreen, Show);
     let _ = disable_raw_mode();
 
     let panics = std::mem::take(&mut *OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner));
@@ -105,6 +105,7 @@ fn is_in_foreground() -> bool {
 
 /// Handles the mouse, or leaves it to the terminal.
 fn set_mouse_capture(on: bool) -> io::Result<()> {
+    HAS_MOUSE.store(on, Ordering::SeqCst);
     let mut out = TerminalOutput;
     if on { execute!(out, EnableMouseCapture) } else { execute!(out, DisableMouseCapture) }
 }

@@ -138,3 +138,15 @@ fn a_divided_paste_and_an_unknown_response_are_no_keys() {
     terminal.wait_for_text("typed");
     assert!(!terminal.text().contains("kill 3: done"), "{}", terminal.text());
 }
+
+#[test]
+fn no_mouse_report_is_left_for_the_shell() {
+    let mut terminal = open_fake_console("failover", &[]);
+    terminal.wait_for_text("Broker 2 died 2.4 s ago");
+
+    // The console reads only a part of them with the key. A restored terminal echoes the others.
+    terminal.keys(&format!("q{}", "\x1b[<35;20;20M".repeat(1_000)));
+    terminal.wait_exit();
+    assert!(terminal.text().contains("LEFT: Ok(Quit)"), "{}", terminal.text());
+    assert!(!terminal.text().contains("35;20"), "{}", terminal.text());
+}
