@@ -3,7 +3,7 @@
 //!
 //! Invariant: a second press that confirms takes effect after [`CONFIRM_DELAY`], and only on the
 //! question that it was meant for. If the key arrives again meanwhile, it is ignored until it
-//! pauses.
+//! pauses. Mouse events neither confirm nor release it.
 //!
 //! Not here: `K`, which has its own rule (`update/kill_preview.rs`).
 
@@ -41,8 +41,11 @@ impl HeldKeyFilter {
     /// Returns the messages to handle now: a delayed key that this input follows, and the input
     /// itself unless it is delayed or ignored.
     pub(crate) fn on_input(&mut self, model: &Model, msg: Msg, now: Duration) -> Vec<Msg> {
-        let Msg::Key(key) = msg else {
-            return self.take_delayed(model).into_iter().chain([msg]).collect();
+        let key = match msg {
+            Msg::Key(key) => key,
+            // A wheel keeps turning while a key is held, so the mouse says nothing about the key.
+            Msg::Mouse(_) => return vec![msg],
+            _ => return self.take_delayed(model).into_iter().chain([msg]).collect(),
         };
         self.arrived_at = now;
 

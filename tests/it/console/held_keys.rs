@@ -2,8 +2,8 @@
 
 use crate::support::console::driven::DrivenConsole;
 use crate::support::console::fake::{FakeCluster, Scenario};
-use kafkarium_tui::input::KeyCode;
-use kafkarium_tui::msg::Cmd;
+use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseEvent, MouseEventKind};
+use kafkarium_tui::msg::{Cmd, Msg};
 
 /// The keys that lead to a question, the key that asks and confirms it, and the cluster for that.
 const QUESTIONS: [(&str, KeyCode, Scenario); 5] = [
@@ -74,4 +74,24 @@ fn a_delayed_press_ends_with_its_question() {
     console.driver.model.overlays.clear();
     console.wait(1_000);
     assert_eq!((change_count(&console), console.driver.model.overlays.len()), (0, 0));
+}
+
+#[test]
+fn the_mouse_neither_confirms_nor_releases_a_held_key() {
+    let kind = MouseEventKind::ScrollUp;
+    let wheel = MouseEvent { kind, column: 50, row: 20, modifiers: KeyModifiers::NONE };
+    for (keys, key, scenario) in QUESTIONS {
+        let mut console = console_after(keys, scenario);
+        console.press(key);
+        console.wait(500);
+
+        // Seven repeats a second are the slowest that the manual promises.
+        for _ in 0..10 {
+            console.press(key);
+            console.driver.on_input(&mut console.backend, Msg::Mouse(wheel), console.now);
+            console.wait(143);
+        }
+        console.wait(1_000);
+        assert_eq!(change_count(&console), 0, "{keys} {key:?}");
+    }
 }
