@@ -1,7 +1,7 @@
 //! Formats JSON on several lines, with its original order.
 //!
 //! Invariants: only white space changes. Text that is not JSON returns `None`. Short objects and
-//! lists inside others stay on one line.
+//! lists inside others stay on one line, and so do those beyond [`DEPTH_MAX`].
 //!
 //! Not here: scrolling.
 
@@ -13,9 +13,19 @@ pub(crate) type StyledJsonLine = Vec<(ColorRole, String)>;
 /// Objects and lists of at most this many cells stay on one line.
 const INLINE_MAX_CELLS: usize = 40;
 
-/// The lines of a JSON text; `None` if it is invalid.
-pub(crate) fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
-    serde_json::from_str::<serde::de::IgnoredAny>(text).ok()?;
+/// How many levels are indented. The blanks of deeper ones would grow with the square of the text.
+const DEPTH_MAX: usize = 20;
+
+/// The lines of a JSON text; `None` if it is invalid. With `is_cut` it is only the start of a text.
+pub(crate) fn pretty_lines(text: &str, is_cut: bool) -> Option<Vec<StyledJsonLine>> {
+    // A number that is cut after a sign is invalid, and not just incomplete.
+    let text = if is_cut { text.trim_end_matches(['-', '+', '.', 'e', 'E']) } else { text };
+    if let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(text)
+        && !(is_cut && error.is_eof())
+    {
+        return None;
+    }
+
     let tokens = tokenize(text);
 
     let mut lines = vec![StyledJsonLine::new()];
@@ -32,6 +42,12 @@ pub(crate) fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
 
         let (_, token) = &tokens[at];
         match token.as_str() {
+            "{" | "[" if depth == DEPTH_MAX => {
+                let nested = nested_tokens(&tokens[at..]);
+                let text = nested.iter().map(|(_, token)| token.as_str()).collect();
+                push_tokens(&mut lines, &[(ColorRole::Text, text)]);
+                at += nested.len() - 1;
+            }
             "{" | "[" => {
                 push_tokens(&mut lines, &tokens[at..=at]);
                 depth += 1;
@@ -69,6 +85,20 @@ pub(crate) fn format_inline(text: &str) -> Option<String> {
         _ => token,
     };
     is_json.then(|| tokenize(text).into_iter().map(word).collect())
+}
+
+/// The tokens of the object or list that the first one begins.
+fn nested_tokens(tokens: &[(ColorRole, String)]) -> &[(ColorRole, String)] {
+    let mut depth = 0;
+    for (index, (_, token)) in tokens.iter().enumerate() {
+        match token.as_str() {
+            "{" | "[" => depth += 1,
+            "}" | "]" if depth == 1 => return &tokens[..=index],
+            "}" | "]" => depth -= 1,
+            _ => {}
+        }
+    }
+    tokens
 }
 
 fn push_indented_line(lines: &mut Vec<StyledJsonLine>, depth: usize) {
@@ -161,7 +191,7 @@ mod tests {
         let line = |line: &StyledJsonLine| {
             line.iter().map(|(_, token)| token.as_str()).collect::<String>()
         };
-        pretty_lines(text).map(|lines| lines.iter().map(line).collect::<Vec<_>>().join("\n"))
+        pretty_lines(text, false).map(|lines| lines.iter().map(line).collect::<Vec<_>>().join("\n"))
     }
 
     #[test]

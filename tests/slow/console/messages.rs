@@ -228,6 +228,31 @@ fn end_returns_from_the_past_of_a_world_before_it_follows() {
     assert_eq!(listed_offsets(&world).len(), 12);
 }
 
+#[test]
+fn deep_json_is_indented_only_to_a_limit_and_loses_nothing() {
+    let mut world = records_console(dark(), 120, 36);
+    let value = format!("{}-1.5e3{}", "[".repeat(3_000), "]".repeat(3_000));
+    let record = RawRecordFields {
+        key: Some("deep".into()),
+        value: Some(value.clone().into()),
+        headers: Vec::new(),
+    };
+    let topic = "customers".to_owned();
+    world.produce(&ProduceFormInput { topic, record, count: 1, ..ProduceFormInput::default() });
+    world.advance(500);
+
+    let value_lines = |world: &SimulatedConsole| -> Vec<String> {
+        let lines = &world.model.records.as_ref().expect("it is open").detail.lines[1..];
+        lines.iter().map(|line| line.iter().map(|(_, text)| text.as_str()).collect()).collect()
+    };
+    assert_eq!(value_lines(&world)[..2], ["[", "  ["], "the start is formatted as JSON");
+
+    world.press(KeyCode::Enter);
+    let lines = value_lines(&world);
+    assert!(lines.len() < 120, "{} lines", lines.len());
+    assert_eq!(lines.concat().replace(' ', ""), value);
+}
+
 /// With new line breaks in every picture, 300 KB took a third of a core at rest.
 #[test]
 fn a_value_is_wrapped_once_and_not_for_every_frame() {
@@ -244,6 +269,8 @@ fn a_value_is_wrapped_once_and_not_for_every_frame() {
     let begin = |world: &SimulatedConsole| {
         world.model.records.as_ref().expect("it is open").detail.lines.as_ptr()
     };
+    assert!(lines(&world).len() < 100 && world.text().contains("↵ shows all"), "{}", world.text());
+    world.press(KeyCode::Tab);
     assert!(
         lines(&world).len() > 2_000 && world.text().contains("a long text and so on"),
         "{}",
@@ -255,6 +282,7 @@ fn a_value_is_wrapped_once_and_not_for_every_frame() {
     let broken = lines(&world).len();
     world.send(Msg::Resize(80, 24));
     assert!(lines(&world).len() > broken, "narrower lines are more");
+    world.press(KeyCode::Tab);
     world.keys("j");
     assert!(lines(&world).len() < 20 && world.text().contains("\"id\": 88211"), "{}", world.text());
 }

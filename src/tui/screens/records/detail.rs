@@ -1,7 +1,8 @@
 //! One record with all its parts, below the list or on the whole screen.
 //!
-//! Invariants: nothing of a key, header or value is cut off. Its lines are wrapped once, and not
-//! for every frame. Control characters never reach the terminal.
+//! Invariants: nothing of a key, header or value is cut off once the record has the keys; until
+//! then a long value has only its start. Its lines are wrapped once, and not for every frame.
+//! Control characters never reach the terminal.
 
 use super::detail_state::{LINES_ABOVE, LINES_BELOW};
 use super::formats::{RecordDisplayFormat, RecordPart};
@@ -26,16 +27,27 @@ const TITLE_MARGIN_CELLS: u16 = 5;
 /// The cells of the labels before the time, the key and the headers.
 const LABEL_CELLS: usize = 9;
 
-/// Wraps the shown record again, if it or its width has changed.
+/// The least bytes of a value that are formatted while the list has the keys.
+const PREVIEW_BYTES_MIN: usize = 4_096;
+
+/// Wraps the shown record again, if it or its width has changed, or if the user can now scroll
+/// beyond its start.
 pub(super) fn rewrap(screen: &mut RecordsScreen, area: Rect) {
     let cells = inside(area).width;
     let Some((id, record)) = screen.selected_entry() else { return };
     let wrapped_for = Some((id, cells, screen.format));
-    if screen.detail.wrapped_for != wrapped_for {
-        screen.detail.lines = record_lines(record, screen.format, cells);
-        screen.detail.wrapped_for = wrapped_for;
-        screen.detail.find_matches();
+    let needs_all = screen.detail.is_focused || screen.detail.is_expanded;
+    if screen.detail.wrapped_for == wrapped_for && !(needs_all && screen.detail.is_cut) {
+        return;
     }
+
+    let preview_bytes = PREVIEW_BYTES_MIN.max(usize::from(cells) * usize::from(area.height));
+    let value = RecordPart::value(record).start(if needs_all { usize::MAX } else { preview_bytes });
+    let is_cut = value.is_cut;
+    screen.detail.lines = record_lines(record, value, screen.format, cells);
+    screen.detail.is_cut = is_cut;
+    screen.detail.wrapped_for = wrapped_for;
+    screen.detail.find_matches();
 }
 
 fn label(text: &str) -> (ColorRole, String) {
@@ -44,6 +56,7 @@ fn label(text: &str) -> (ColorRole, String) {
 
 fn record_lines(
     record: &DisplayRecord,
+    value: RecordPart<'_>,
     format: RecordDisplayFormat,
     cells: u16,
 ) -> Vec<StyledJsonLine> {
@@ -64,7 +77,7 @@ fn record_lines(
         push_wrapped(&mut lines, vec![label, name, value], LABEL_CELLS + 2, cells);
     }
 
-    for line in format.value_lines(RecordPart::value(record), cells) {
+    for line in format.value_lines(value, cells) {
         let escaped = line.into_iter().map(|(role, text)| (role, escape_unprintable(&text)));
         push_wrapped(&mut lines, escaped.collect(), 0, cells);
     }
@@ -115,6 +128,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView
     let hidden = (total - visible.end) as u64;
     let status = match detail.search_status() {
         search if !search.is_empty() => search,
+        _ if detail.is_cut => format!("{} shows all", glyphs::ENTER),
         _ if hidden > 0 => format!("{} more", pluralize(hidden, "line")),
         _ => String::new(),
     };

@@ -27,6 +27,8 @@ pub struct RecordDetail {
     pub search: String,
     /// The lines of key, headers and value.
     pub lines: Vec<StyledJsonLine>,
+    /// `lines` has only the start of the value.
+    pub(super) is_cut: bool,
     /// The record, the width and the format of `lines`.
     pub(super) wrapped_for: Option<(RecordId, u16, RecordDisplayFormat)>,
     /// The indexes in `lines` at which a match begins.

@@ -10,6 +10,8 @@ use serde_json::value::RawValue;
 
 /// The most bytes that are shown on one line.
 const INLINE_BYTES_MAX: usize = 100;
+/// The most bytes of text that are formatted for one line: more than any terminal is wide.
+const INLINE_TEXT_BYTES_MAX: usize = 1_024;
 
 /// How the bytes of a record are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -48,11 +50,12 @@ impl RecordDisplayFormat {
     pub(super) fn format_single_line(self, part: RecordPart<'_>) -> Option<String> {
         let bytes = part.bytes?;
         let start = &bytes[..bytes.len().min(INLINE_BYTES_MAX)];
+        let single_line = |text| to_single_line(start_of(text, INLINE_TEXT_BYTES_MAX));
         Some(match self {
             RecordDisplayFormat::Json => {
-                to_single_line(connect_payload(part.text).unwrap_or(part.text))
+                single_line(connect_payload(part.text).unwrap_or(part.text))
             }
-            RecordDisplayFormat::Text => to_single_line(part.text),
+            RecordDisplayFormat::Text => single_line(part.text),
             RecordDisplayFormat::Hex => format_hex(start),
             RecordDisplayFormat::Numbers => format_bytes_as_numbers(start),
         })
@@ -76,7 +79,7 @@ impl RecordDisplayFormat {
         };
 
         let structured = match self {
-            RecordDisplayFormat::Json => json::pretty_lines(value.text),
+            RecordDisplayFormat::Json => json::pretty_lines(value.text, value.is_cut),
             RecordDisplayFormat::Hex => Some(hex_dump(bytes, if cells >= 73 { 16 } else { 8 })),
             RecordDisplayFormat::Text | RecordDisplayFormat::Numbers => None,
         };
@@ -93,12 +96,23 @@ pub(super) struct RecordPart<'a> {
     text: &'a str,
     /// `None` for null.
     bytes: Option<&'a [u8]>,
+    /// It is only the start of a longer one.
+    pub(super) is_cut: bool,
 }
 
 impl<'a> RecordPart<'a> {
     fn new(text: Option<&'a str>, original: Option<&'a Option<Vec<u8>>>) -> RecordPart<'a> {
         let bytes = original.map_or(text.map(str::as_bytes), Option::as_deref);
-        RecordPart { text: text.unwrap_or_default(), bytes }
+        RecordPart { text: text.unwrap_or_default(), bytes, is_cut: false }
+    }
+
+    /// Its first bytes, at most so many.
+    pub(super) fn start(self, bytes_max: usize) -> RecordPart<'a> {
+        let text = start_of(self.text, bytes_max);
+        let bytes = self.bytes.map(|bytes| &bytes[..bytes.len().min(bytes_max)]);
+        let is_cut =
+            text.len() < self.text.len() || bytes.map(<[u8]>::len) < self.bytes.map(<[u8]>::len);
+        RecordPart { text, bytes, is_cut }
     }
 
     pub(super) fn key(record: &'a DisplayRecord) -> RecordPart<'a> {
@@ -113,6 +127,12 @@ impl<'a> RecordPart<'a> {
         let original = record.original.as_ref().and_then(|bytes| bytes.headers.get(index));
         RecordPart::new(Some(&record.headers[index].1), original.map(|(_, value)| value))
     }
+}
+
+/// The whole characters in the first bytes of a text.
+fn start_of(text: &str, bytes_max: usize) -> &str {
+    let end = (0..=bytes_max.min(text.len())).rfind(|end| text.is_char_boundary(*end));
+    &text[..end.unwrap_or(0)]
 }
 
 /// What Kafka Connect's JSON converter writes with `schemas.enable`.
