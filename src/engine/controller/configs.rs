@@ -586,7 +586,7 @@ pub(crate) fn cleaner_backoff_ms(
 }
 
 /// `producer.id.expiration.ms` on a broker.
-pub fn producer_id_expiration_ms(
+pub(crate) fn producer_id_expiration_ms(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     broker: BrokerId,
