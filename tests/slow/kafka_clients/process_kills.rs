@@ -65,7 +65,8 @@ fn a_damaged_store_is_reported_in_one_line_that_counts_internal_partitions() {
     server.stop_process();
 
     let stderr = server.stderr();
-    let lines: Vec<&str> = stderr.lines().filter(|line| line.contains("broker 2")).collect();
+    let is_about_damage = |line: &&str| line.contains("damaged") || line.contains("lack");
+    let lines: Vec<&str> = stderr.lines().filter(is_about_damage).collect();
     let [line] = lines[..] else { panic!("{stderr}") };
     assert!(line.starts_with("kafkarium: the store of broker 2 is damaged: "), "{line}");
     assert!(line.ends_with("of orders-1 and records of 50 internal partitions"), "{line}");
