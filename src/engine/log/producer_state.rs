@@ -573,7 +573,7 @@ mod tests {
         state.apply_header(&data);
         assert_eq!(state.transactions.first_unstable_offset(100), Some(10));
         assert_eq!(code(&state, &header(0, 2, 1, 12)), ErrorCode::InvalidTxnState);
-        state.expire(i64::MAX);
+        state.expire(WallTime(i64::MAX), 0, i64::MAX);
         assert!(!state.is_empty(), "an open transaction keeps its producer");
         let marker = BatchHeader { attributes: 0x30, base_sequence: -1, ..header(1, 0, 1, 12) };
         let unresolved = state.apply_header(&marker).expect("a marker");
@@ -590,7 +590,7 @@ mod tests {
         let fenced =
             state.check_marker(&marker, abort_marker(3)).expect_err("an older coordinator");
         assert_eq!(fenced.code, ErrorCode::TransactionCoordinatorFenced);
-        state.expire(100);
+        state.expire(WallTime(1_100), 1_000, i64::MAX);
         assert_eq!(state.describe_producers().count(), 0);
     }
 

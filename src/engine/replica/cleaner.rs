@@ -28,7 +28,7 @@ const STORE_FULL_PAUSE_MS: u64 = 100;
 pub(super) struct LogCleaner {
     in_progress: Option<(PartitionId, CleaningPass)>,
     /// Logs that could not be read.
-    unreadable: BTreeSet<PartitionId>,
+    pub(super) unreadable: BTreeSet<PartitionId>,
     /// The pause for `log.cleaner.backoff.ms`, while no log needs compaction.
     backoff: Option<Range<Instant>>,
 }
