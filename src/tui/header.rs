@@ -274,7 +274,7 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
     let theme = pen.theme;
     let host = format!("{} · {}", view.host.name, pluralize(view.brokers.len() as u64, "broker"));
     let all = &view.host.bootstrap_servers;
-    let first = all.split(',').next().unwrap_or_default();
+    let first = first_working_server(view);
     let more = all.split(',').count().saturating_sub(1);
     let short = if more > 0 { format!("{first} +{more}") } else { first.to_string() };
     let range = format_port_range(all).unwrap_or_else(|| short.clone());
@@ -332,6 +332,18 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
     {
         pen.draw_text(from, y, until - from, address, theme.fg(ColorRole::Client));
     }
+}
+
+/// The first bootstrap server whose broker is not known to be down, or else the first of all.
+pub(crate) fn first_working_server(view: &ClusterView) -> &str {
+    let is_down = |server: &str| {
+        let port = server.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
+        view.brokers.iter().any(|card| Some(card.port) == port && !card.state.is_responsive())
+    };
+
+    let mut servers = view.host.bootstrap_servers.split(',');
+    let working = servers.clone().find(|server| !is_down(server));
+    working.or_else(|| servers.next()).unwrap_or_default()
 }
 
 /// `localhost:9092–9096` for servers of one host with ports in a row.

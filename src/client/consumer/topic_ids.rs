@@ -103,10 +103,12 @@ impl Consumer {
                 continue;
             }
 
-            let left = self.positions.extract_if(.., |at, _| at.topic == *topic);
-            let left: BTreeMap<_, _> = left
-                .map(|(at, position)| (at, position.next.map(|next| (next, position.leader_epoch))))
-                .collect();
+            let mut left = BTreeMap::new();
+            for (at, position) in self.positions.iter().filter(|(at, _)| at.topic == *topic) {
+                left.insert(at.clone(), position.next.map(|next| (next, position.leader_epoch)));
+            }
+            self.positions.retain(|at, _| at.topic != *topic);
+
             let mut starts: BTreeMap<_, _> = left.keys().map(|at| (at.clone(), None)).collect();
             if ids.previous == Some(current) {
                 starts.append(&mut ids.previous_positions);

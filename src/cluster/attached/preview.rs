@@ -84,7 +84,7 @@ pub(super) fn preview_config_change(
         }
     };
 
-    let values = setting_list(&set);
+    let values = setting_list(set);
     let deleted = delete.join(",");
     let options = [("--add-config", &values), ("--delete-config", &deleted)]
         .into_iter()

@@ -219,9 +219,9 @@ impl ReplicaManager {
         self.schedule_lag_check(cx, env, id);
     }
 
-    /// Proposes replicas that have caught up and still fetch (`Partition.maybeExpandIsr`). While the
-    /// proposal waits to be sent, others that catch up join it: brokers that start together cost
-    /// one change per partition.
+    /// Proposes replicas that have caught up and still fetch (`Partition.maybeExpandIsr`). While
+    /// the proposal waits to be sent, others that catch up join it: brokers that start together
+    /// cost one change per partition.
     pub(super) fn maybe_expand_isr(
         &mut self,
         cx: &Ctx,

@@ -16,12 +16,15 @@ use kafkarium_view::{
 /// How long the failure of a broker counts as recent, and is shown as a failover.
 const RECENT_MS: u64 = 30_000;
 
-/// The key that brings a broker back. It cannot start while its disk accepts no writes.
-fn recovery_key_hint(view: &ClusterView, broker: BrokerId) -> &'static str {
+/// How to bring a broker back. It cannot start while its disk accepts no writes.
+///
+/// `R` and `S` act on the selection, or have another meaning on some screens, so this names the
+/// command.
+fn recovery_hint(view: &ClusterView, broker: BrokerId) -> String {
     match view.node(broker) {
-        Some(card) if card.state == BrokerState::Suspended => "S resumes it.",
-        Some(card) if card.cannot_start() => "H heals its disk.",
-        _ => "R starts it.",
+        Some(card) if card.state == BrokerState::Suspended => format!("Type :resume {broker}."),
+        Some(card) if card.cannot_start() => "H heals its disk.".to_owned(),
+        _ => format!("Type :start {broker}."),
     }
 }
 
@@ -101,7 +104,7 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     let Problem::NodeDown { node, state, outage } = &finding.problem else {
         return super::sentences_headline("DOWN", shown);
     };
-    let keys = recovery_key_hint(view, node.id);
+    let keys = &recovery_hint(view, node.id);
     if let Some(diagnosis) = &finding.diagnosis
         && finding.plainly_down_node().is_none()
     {
@@ -144,8 +147,7 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     if node.is_dedicated_controller
         && let Some((_, active)) = active_controller_span(view, *node)
     {
-        let keys = keys.replace(" it.", &format!(" {}.", node.id));
-        [variants[0], _, _] = fit_sentences(strong_span(active), &[], Some(&keys));
+        [variants[0], _, _] = fit_sentences(strong_span(active), &[], Some(keys));
     }
     new_headline(format!("{node} down").to_uppercase(), variants)
 }

@@ -573,7 +573,7 @@ fn a_broker_whose_disk_is_full_is_not_offered_a_start() {
             .variants
             .map(|sentence| sentence.last().expect("keys").1.trim().to_owned())
     };
-    assert_eq!(keys(&view), ["R starts it."; 3]);
+    assert_eq!(keys(&view), ["Type :start 2."; 3]);
     let chip = kafkarium_view::FaultBadge {
         kind: kafkarium_view::FaultGlyphKind::Disk,
         text: "full".into(),

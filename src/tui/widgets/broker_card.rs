@@ -32,13 +32,25 @@ const STATUS_CELLS_MIN: u16 = 8;
 /// From this width on, the rate in a status has a blank before its unit.
 const WIDE_STATUS_CELLS: u16 = 19;
 
-/// Draws a card. `selected`: keys act on this broker.
+/// How the user can bring back a broker that does not respond.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RecoveryHint {
+    /// The keys act on this broker.
+    Key,
+    /// The keys act on something else, so it takes a command or a click.
+    Command,
+    /// The cluster cannot be changed now.
+    None,
+}
+
+/// Draws a card.
 pub(crate) fn draw(
     pen: &mut Pen<'_>,
     area: Rect,
     view: &ClusterView,
     card: &BrokerCard,
     selected: bool,
+    hint: RecoveryHint,
 ) {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
@@ -62,7 +74,7 @@ pub(crate) fn draw(
     let inside = pen.draw_border(area, border, silent, &title, details);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     let after = if silent {
-        draw_unresponsive(pen, inside, view, card)
+        draw_unresponsive(pen, inside, view, card, hint)
     } else {
         draw_running(pen, inside, view, card)
     };
@@ -203,6 +215,7 @@ fn draw_unresponsive(
     inside: Rect,
     view: &ClusterView,
     card: &BrokerCard,
+    hint: RecoveryHint,
 ) -> u16 {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
@@ -253,7 +266,7 @@ fn draw_unresponsive(
     }
     y += 1;
 
-    draw_recovery_key(pen, Rect { y, ..inside }, view, card);
+    draw_recovery_hint(pen, Rect { y, ..inside }, card, hint);
     first
 }
 
@@ -277,18 +290,31 @@ fn was_never_up(view: &ClusterView, card: &BrokerCard) -> bool {
         .is_some_and(|attached| attached.silent_from_start.contains(&card.id))
 }
 
-fn draw_recovery_key(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
-    let (key, labels) = match card.state {
-        _ if !view.host.can.faults => return,
-        BrokerState::Suspended => ("S", ["resumes it", "resumes"]),
+fn draw_recovery_hint(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, hint: RecoveryHint) {
+    // `H` heals everything, whatever is selected, and so needs no command.
+    let (key, labels, verb) = match card.state {
+        _ if hint == RecoveryHint::None => return,
+        BrokerState::Suspended => ("S", ["resumes it", "resumes"], Some("resume")),
         BrokerState::Starting | BrokerState::Unknown => return,
-        _ if card.cannot_start() => ("H", ["heals its disk", "heals"]),
-        _ => ("R", ["starts it", "starts"]),
+        _ if card.cannot_start() => ("H", ["heals its disk", "heals"], None),
+        _ => ("R", ["starts it", "starts"], Some("start")),
     };
-    let label = longest_fitting(&labels, row.width.saturating_sub(2));
-    let end = pen.draw_keys(row.x, row.y, row.width, &[(key, label)]);
 
-    // The key itself would act on the selected broker, which may be another one.
+    let end = match verb {
+        Some(verb) if hint == RecoveryHint::Command => {
+            // A part of the id would name another broker, so the command is whole or missing.
+            let command = format!(":{verb} {}", card.id);
+            let with_verb = format!("type {command}");
+            let text = longest_fitting(&[&with_verb, &command, ""], row.width);
+            pen.draw_text(row.x, row.y, row.width, text, pen.theme.fg(ColorRole::Dim))
+        }
+        _ => {
+            let label = longest_fitting(&labels, row.width.saturating_sub(2));
+            pen.draw_keys(row.x, row.y, row.width, &[(key, label)])
+        }
+    };
+
+    // A click selects the broker, and then presses the key.
     pen.record(Rect { width: end - row.x, height: 1, ..row }, || Target::BrokerKey(card.id, key));
 }
 
@@ -300,7 +326,7 @@ fn user_partition_counts(view: &ClusterView, card: &BrokerCard) -> (u32, u32) {
 
 /// `● broker 1`, or `● 1` in fewer `cells`, or only the id if that is more than `cells_max`.
 /// Brackets around it show the selection without colours.
-fn styled_name(
+pub(crate) fn styled_name(
     theme: &Theme,
     card: &BrokerCard,
     cells: u16,
@@ -359,7 +385,13 @@ pub(crate) fn draw_title(
 }
 
 /// The second of two rows: the key that brings a broker back, its faults, or its load.
-pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
+pub(crate) fn draw_status(
+    pen: &mut Pen<'_>,
+    row: Rect,
+    view: &ClusterView,
+    card: &BrokerCard,
+    hint: RecoveryHint,
+) {
     let theme = pen.theme;
     let dim = pen.theme.fg(ColorRole::Dim);
     if row.width < STATUS_CELLS_MIN {
@@ -372,10 +404,10 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
     }
 
     if !card.state.is_responsive() {
-        if !view.host.can.faults {
+        if hint == RecoveryHint::None {
             pen.draw_text(row.x, row.y, row.width, mark::broker_indicator(card).label, dim);
         }
-        draw_recovery_key(pen, row, view, card);
+        draw_recovery_hint(pen, row, card, hint);
         return;
     }
 

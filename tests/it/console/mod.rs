@@ -23,7 +23,7 @@ mod topics;
 mod wire;
 
 use crate::support::console::fake::Scenario;
-use crate::support::console::{FakeConsole, assert_shows, theme};
+use crate::support::console::{FakeConsole, assert_shows, patch_view, theme};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{
     KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
@@ -34,7 +34,9 @@ use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::overlays::toast::Toast;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
-use kafkarium_view::{ConsoleBackend, ExplanationSubject, PartitionName};
+use kafkarium_view::{
+    BrokerCard, BrokerId, BrokerState, ConsoleBackend, ExplanationSubject, PartitionName,
+};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Color;
@@ -121,13 +123,43 @@ fn every_theme_shows_the_same_text_readably_with_the_colours_that_the_terminal_h
     }
 }
 
+/// `R` restarts the selected broker, which may be a healthy one.
+#[test]
+fn a_key_is_offered_only_for_the_selected_broker() {
+    for (columns, rows) in [(80, 24), (160, 45)] {
+        let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
+        assert_shows(&console.text(), &[":start 2"]);
+        assert!(!console.text().contains("R starts"), "{}", console.text());
+
+        console.keys("l");
+        assert_shows(&console.text(), &["R starts"]);
+        console.keys("R");
+        assert_eq!(console.cluster.submitted, ["start 2"]);
+    }
+}
+
+#[test]
+fn an_empty_cluster_shows_each_broker_the_selection_and_an_address_that_works() {
+    let mut console = FakeConsole::dark(Scenario::Empty, 80, 24);
+    assert_shows(&console.text(), &["[● broker 1]"]);
+
+    patch_view(&mut console, |view| {
+        let first = view.brokers[0].clone();
+        let card = |id| BrokerCard { id: BrokerId(id), port: 9091 + id as u16, ..first.clone() };
+        view.brokers = (1..=12).map(card).collect();
+        view.brokers[0].state = BrokerState::Stopped;
+    });
+    let screen = console.text();
+    assert_shows(&screen, &["stopped", "● 12", ":9103", "bootstrap.servers=localhost:9093"]);
+}
+
 #[test]
 fn each_state_of_the_cluster_is_named() {
     for (scenario, texts) in [
         (Scenario::Healthy, &["HEALTHY  28 partitions, all replicas in sync."][..]),
-        (Scenario::BeforeFencing, &["BROKER 2 DOWN", "The election is in 800 ms.", "R starts it"]),
+        (Scenario::BeforeFencing, &["BROKER 2 DOWN", "The election is in 800 ms.", ":start 2"]),
         (Scenario::CatchingUp, &["STALLED  Writes with acks=all wait in payments-2."]),
-        (Scenario::NoBroker, &["NO BROKER", "crashed", "S resumes it"]),
+        (Scenario::NoBroker, &["NO BROKER", "crashed", ":resume "]),
         (Scenario::NoController, &["NO CONTROLLER", "1 of 3 voters"]),
         (Scenario::Starting, &["STARTING", "The partitions appear as soon as one does."]),
         (Scenario::Empty, &["READY", "New topic", "bootstrap.servers=localhost:9092"]),

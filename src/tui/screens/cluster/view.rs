@@ -1,5 +1,6 @@
 //! Draws the Cluster screen: brokers, partitions, groups, errors, the scene and the legend.
 
+use super::client_commands::selected_client;
 use super::layout::ClusterLayout;
 use super::partitions::PartitionTable;
 use super::{clients, legend, scene, welcome};
@@ -9,14 +10,15 @@ use crate::model::Model;
 use crate::numbers::{format_bytes, format_count, pluralize};
 use crate::pen::{Pen, longest_fitting, styled};
 use crate::theme::ColorRole;
-use crate::widgets::{broker_card, controller_row, mark};
+use crate::widgets::broker_card::{self, RecoveryHint};
+use crate::widgets::{controller_row, mark};
 use kafkarium_view::{ClusterView, PartitionCount, PartitionSeverity};
 use ratatui::layout::Rect;
 
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     if model.shows_welcome_page() {
-        welcome::draw(pen, view, frame.body);
+        welcome::draw(pen, view, frame.body, model.cluster.broker);
         let last_row = Rect { y: frame.body.bottom() - 1, height: 1, ..frame.body };
         controller_row::draw(pen, last_row, view, model.cluster.broker);
         return;
@@ -127,6 +129,13 @@ fn draw_brokers(
     for column in &layout.columns {
         let card = &view.brokers[column.index];
         let is_selected = model.marked_broker() == Some(card.id);
+        let hint = if !view.host.can.faults || model.past.is_some() {
+            RecoveryHint::None
+        } else if is_selected && selected_client(model).is_none() {
+            RecoveryHint::Key
+        } else {
+            RecoveryHint::Command
+        };
 
         // On a low terminal the headings are in the row of the brokers' status, where a fault
         // matters more.
@@ -137,7 +146,7 @@ fn draw_brokers(
 
         if layout.has_broker_cards() {
             let area = Rect { x: column.x, width: column.width, ..layout.brokers };
-            broker_card::draw(pen, area, view, card, is_selected);
+            broker_card::draw(pen, area, view, card, is_selected, hint);
         } else {
             broker_card::draw_title(
                 pen,
@@ -152,6 +161,7 @@ fn draw_brokers(
                     layout.cell(column, layout.brokers.y + 1),
                     view,
                     card,
+                    hint,
                 );
             }
         }

@@ -1,24 +1,42 @@
 //! The Cluster screen of an empty cluster: the keys for the first steps.
 
 use super::keys::DEMO;
+use crate::header;
 use crate::keymap::NEW_TOPIC;
-use crate::pen::{Pen, styled, width};
+use crate::pen::{Pen, longest_fitting, styled, width};
 use crate::theme::ColorRole;
-use crate::widgets::mark;
-use kafkarium_view::ClusterView;
+use crate::widgets::{broker_card, mark};
+use kafkarium_view::{BrokerCard, BrokerId, BrokerState, ClusterView};
 use ratatui::layout::Rect;
 
-/// Draws the page into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
+/// The cells of a broker in its line. The least hold `[● 12] ★` and a gap.
+const BROKER_CELLS_MIN: u16 = 9;
+const BROKER_CELLS_MAX: u16 = 22;
+
+/// Draws the page into the frame's body. Keys act on the `selected` broker.
+pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, selected: Option<BrokerId>) {
     let theme = pen.theme;
     let choices = getting_started_steps(view);
     let row_pitch = if body.height >= 20 { 2 } else { 1 };
-    let height = 2 + 1 + row_pitch * choices.len() as u16 + 2;
+    let per_line = usize::from((body.width / BROKER_CELLS_MIN).max(1));
+    let lines = view.brokers.chunks(per_line);
+    let height = 2 * lines.len() as u16 + 1 + row_pitch * choices.len() as u16 + 2;
     let mut y = body.y + body.height.saturating_sub(height) / 2;
     let bottom = body.bottom();
 
-    draw_brokers(pen, view, body, y);
-    y += 3;
+    let broker_cells =
+        (body.width / view.brokers.len().clamp(1, per_line) as u16).min(BROKER_CELLS_MAX);
+    for line in lines {
+        if y + 2 > bottom {
+            return;
+        }
+
+        let width = broker_cells * line.len() as u16;
+        let area = Rect { x: body.x + (body.width - width) / 2, y, width, height: 2 };
+        draw_brokers(pen, view, line, area, selected);
+        y += 2;
+    }
+    y += 1;
 
     let name_cells = 14;
     let text_cells = choices.iter().map(|(_, _, text)| width(text)).max().unwrap_or(0);
@@ -64,50 +82,49 @@ fn getting_started_steps(view: &ClusterView) -> Vec<(&'static str, &'static str,
         "Then p sends a record and c reads it back.".into(),
     ));
 
-    let servers = &view.host.bootstrap_servers;
-    let first = servers.split(',').next().unwrap_or_default();
+    let first = header::first_working_server(view);
     let text = format!("bootstrap.servers={first}  (y copies all of them)");
     choices.push(("y", "Your own app", text));
     choices
 }
 
-/// The brokers in a line, each over its address.
-fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
+/// Brokers in a line, each above its address, or above its state if it does not run.
+fn draw_brokers(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    brokers: &[BrokerCard],
+    area: Rect,
+    selected: Option<BrokerId>,
+) {
     let theme = pen.theme;
-    let broker_cells = 22;
-    let fit = usize::from((body.width / broker_cells).max(1));
-    let shown = &view.brokers[..view.brokers.len().min(fit)];
-    let mut x = body.x + body.width.saturating_sub(broker_cells * shown.len() as u16) / 2;
+    let cells = area.width / brokers.len() as u16;
 
-    for (index, card) in shown.iter().enumerate() {
-        let mark = mark::broker_indicator(card);
-        let mut name =
-            vec![styled(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
+    for (index, card) in (0..).zip(brokers) {
+        let x = area.x + index * cells + 1;
+        let room = cells.saturating_sub(1);
+        let is_selected = selected == Some(card.id);
+
+        // The bracket stands before the name, so that a name stays in its place.
+        let name_cells = room.saturating_sub(3);
+        let mut name = vec![broker_card::styled_name(theme, card, name_cells, room, is_selected)];
         if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
             name.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
         }
-        let at = pen.draw_styled(x + 2, y, broker_cells, &name);
+        let end = pen.draw_styled(x - u16::from(is_selected), area.y, cells, &name);
 
-        if index + 1 < shown.len() {
-            let until = x + broker_cells + 1;
-            pen.draw_repeated_glyph(
-                at + 1,
-                y,
-                until.saturating_sub(at + 1),
-                "─",
-                theme.fg(ColorRole::Line),
-            );
+        if usize::from(index) + 1 < brokers.len() {
+            let line_cells = (x + room).saturating_sub(end + 1);
+            pen.draw_repeated_glyph(end + 1, area.y, line_cells, "─", theme.fg(ColorRole::Line));
         }
 
-        if view.host.world.is_none() {
-            pen.draw_text(
-                x + 2,
-                y + 1,
-                broker_cells,
-                &format!("localhost:{}", card.port),
-                theme.fg(ColorRole::Dim),
-            );
+        if card.state != BrokerState::Running {
+            let state = mark::broker_indicator(card);
+            pen.draw_text(x, area.y + 1, room, state.label, theme.fg(state.role));
+        } else if view.host.world.is_none() {
+            let port = format!(":{}", card.port);
+            let address = format!("localhost{port}");
+            let text = longest_fitting(&[&address, &port], room);
+            pen.draw_text(x, area.y + 1, room, text, theme.fg(ColorRole::Dim));
         }
-        x += broker_cells;
     }
 }

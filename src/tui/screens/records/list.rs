@@ -71,6 +71,8 @@ pub(super) fn record_list<'a>(
 
     let empty_text = if screen.until_ms.is_some() {
         "The records of this moment were not recorded, because none was read then."
+    } else if screen.is_topic_missing() {
+        "The topic does not exist."
     } else if screen.is_searching() {
         "No record meets the condition so far."
     } else if screen.is_loading() {

@@ -246,7 +246,13 @@ pub(super) fn draw(
     }
 
     if wire.messages.is_empty() {
-        let text = "No message matches. z shows all, and / changes the filter.";
+        let text = match (model.wire.list.filter.is_empty(), model.wire.shows_routine) {
+            (false, _) => "No message matches. / changes the filter.",
+            (true, false) => {
+                "No messages yet, besides heartbeats and empty fetches. z shows those."
+            }
+            (true, true) => "No messages yet.",
+        };
         pen.draw_text(
             area.x + 2,
             area.y + area.height / 2,

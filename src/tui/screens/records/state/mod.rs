@@ -63,6 +63,8 @@ pub struct RecordsScreen {
     pub is_stopped: bool,
     topic_state: TailTopicState,
     pub(super) topic_change: Option<TopicChange>,
+    /// The id of the topic that is missing now, and the tail that has noticed that.
+    deletion: Option<(u128, TailDirection)>,
     pub format: RecordDisplayFormat,
     pub detail: RecordDetail,
     /// The time of the last view, to notice that time went back.
@@ -95,6 +97,7 @@ impl RecordsScreen {
             is_stopped: false,
             topic_state: TailTopicState::Unknown,
             topic_change: None,
+            deletion: None,
             format: RecordDisplayFormat::default(),
             detail: RecordDetail::default(),
             last_view_ms: 0,
@@ -211,7 +214,7 @@ impl RecordsScreen {
     pub fn add_batch(&mut self, batch: TailUpdate) {
         let direction = batch.direction;
         if self.window.edge(direction).reader == EdgeReader::Outdated
-            || self.track_topic(batch.topic)
+            || self.track_topic(batch.topic, direction)
         {
             return;
         }
@@ -237,10 +240,24 @@ impl RecordsScreen {
 
     /// Notes whether the topic exists. Returns whether it is another one now, so that the list
     /// begins again.
-    fn track_topic(&mut self, state: TailTopicState) -> bool {
+    fn track_topic(&mut self, state: TailTopicState, tail: TailDirection) -> bool {
+        // Each tail has its own metadata, so the other one can learn of a deletion later.
+        if let Some((id, noticed_by)) = self.deletion
+            && state == TailTopicState::Exists(id)
+        {
+            if tail != noticed_by {
+                return false;
+            }
+            // The same id is back, so a broker with old metadata has denied the topic.
+            if id != 0 {
+                self.forget_topic();
+            }
+        }
+
         match (self.topic_state, state) {
-            (TailTopicState::Exists(_), TailTopicState::Missing) => {
-                self.topic_change = Some(TopicChange::Deleted)
+            (TailTopicState::Exists(id), TailTopicState::Missing) => {
+                self.topic_change = Some(TopicChange::Deleted);
+                self.deletion = Some((id, tail));
             }
             (
                 known @ (TailTopicState::Exists(_) | TailTopicState::Missing),
@@ -250,6 +267,7 @@ impl RecordsScreen {
                     self.topic_change = Some(TopicChange::Replaced);
                 }
                 self.topic_state = state;
+                self.deletion = None;
 
                 // The offsets of the old topic mean nothing in the new one.
                 if matches!(self.query.start, RecordsStart::At(TailStart::Offset(_))) {
@@ -267,10 +285,16 @@ impl RecordsScreen {
         false
     }
 
-    /// The cluster was rewound, so a topic that is missing now was not deleted.
+    pub(super) fn is_topic_missing(&self) -> bool {
+        self.topic_state == TailTopicState::Missing
+    }
+
+    /// Forgets that the topic has existed, as after a rewind: if it is missing then, it was not
+    /// deleted.
     pub(super) fn forget_topic(&mut self) {
         self.topic_state = TailTopicState::Unknown;
         self.topic_change = None;
+        self.deletion = None;
     }
 
     /// Scrolls by the number of rows that were added or dropped above the selection.

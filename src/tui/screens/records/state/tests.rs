@@ -184,6 +184,22 @@ fn the_records_of_a_replaced_topic_are_dropped() {
 }
 
 #[test]
+fn old_metadata_of_a_tail_does_not_create_a_deleted_topic_again() {
+    let report = |screen: &mut RecordsScreen, direction, topic| {
+        screen.add_batch(TailUpdate { direction, topic, ..TailUpdate::default() });
+        (screen.topic_change, screen.is_topic_missing())
+    };
+    let deleted = (Some(TopicChange::Deleted), true);
+    let mut screen = RecordsScreen::newest_of("orders");
+    report(&mut screen, Forward, TailTopicState::Exists(1));
+
+    assert_eq!(report(&mut screen, Forward, TailTopicState::Missing), deleted);
+    assert_eq!(report(&mut screen, Backward, TailTopicState::Exists(1)), deleted);
+    // The tail that has missed the topic corrects itself.
+    assert_eq!(report(&mut screen, Forward, TailTopicState::Exists(1)), (None, false));
+}
+
+#[test]
 fn the_prompts_set_the_start() {
     use RecordsQueryBarField::{Offset, Time, Where};
     let view = ClusterView { wall_ms: 43_471_520, ..ClusterView::default() };
