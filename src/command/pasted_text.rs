@@ -14,19 +14,19 @@ struct Lookalike {
 
 const LOOKALIKES: &[Lookalike] = &[
     Lookalike {
-        characters: &['“', '”', '„', '‟', '«', '»', '″', '＂'],
+        characters: &['“', '”', '„', '\u{201f}', '\u{00ab}', '\u{00bb}', '\u{2033}', '\u{ff02}'],
         name: "curly quote",
         remedy: "type \" in its place",
         is_visible: true,
     },
     Lookalike {
-        characters: &['‘', '’', '‚', '‛', '‹', '›', '′', '＇'],
+        characters: &['‘', '’', '\u{201a}', '\u{201b}', '‹', '›', '\u{2032}', '\u{ff07}'],
         name: "curly quote",
         remedy: "type ' in its place",
         is_visible: true,
     },
     Lookalike {
-        characters: &['–', '—', '―', '‒', '−', '－'],
+        characters: &['–', '—', '\u{2015}', '\u{2012}', '−', '\u{ff0d}'],
         name: "long dash",
         remedy: "type - in its place, or -- before an option",
         is_visible: true,

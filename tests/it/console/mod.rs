@@ -126,7 +126,7 @@ fn every_theme_shows_the_same_text_readably_with_the_colours_that_the_terminal_h
 /// `R` restarts the selected broker, which may be a healthy one.
 #[test]
 fn a_key_is_offered_only_for_the_selected_broker() {
-    for (columns, rows) in [(80, 24), (160, 45)] {
+    for (columns, rows) in [(120, 36), (160, 45)] {
         let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
         assert_shows(&console.text(), &[":start 2"]);
         assert!(!console.text().contains("R starts"), "{}", console.text());

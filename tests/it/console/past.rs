@@ -214,8 +214,12 @@ fn the_steps_of_a_failover_stay_in_the_past_beside_the_timeline() {
 }
 
 #[test]
-fn wire_blames_a_filter_only_in_the_present() {
-    for (keys, reason) in [("3", "changes the filter"), ("3[", "Old messages are not kept.")] {
+fn wire_blames_only_a_filter_that_is_set_and_only_in_the_present() {
+    for (keys, reason) in [
+        ("3", "No messages yet"),
+        ("3/x", "changes the filter"),
+        ("3[", "Old messages are not kept."),
+    ] {
         let mut console = console(80, 24);
         console.keys(keys);
         patch_view(&mut console, |view| view.wire = Some(NetworkMessagesView::default()));

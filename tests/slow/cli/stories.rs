@@ -267,23 +267,18 @@ fn slides_have_captions_keep_their_scale_and_report_a_loss() {
 }
 
 #[test]
-fn a_log_has_no_values_if_they_would_not_fit_on_a_later_slide() {
-    for (later, has_values) in [(1, true), (9, false)] {
-        let home = tempfile::tempdir().expect("a folder");
-        let commands = format!(
-            "focus scene t\ntopic create t --assignment 2:3:1\nproduce t --value lamp\nscreenshot first.txt\nproduce t --count {later}"
-        );
-        fs::write(home.path().join("story.md"), script("seed: 1", &commands)).expect("written");
-        let ended = run_with_stdin(
-            home.path(),
-            &["play", "story.md", "--picture", "--screenshots=slides"],
-            "",
-        );
-        let text = ended.printed();
-        assert_eq!(ended.code, Some(0), "{text}");
+fn a_log_keeps_the_values_that_fit_when_it_grows() {
+    let home = tempfile::tempdir().expect("a folder");
+    let commands = "focus scene t\ntopic create t --assignment 2:3:1\nproduce t --value lamp\nscreenshot first.txt\nproduce t --count 9 --value cup\nscreenshot later.txt";
+    fs::write(home.path().join("story.md"), script("seed: 1", commands)).expect("written");
+    let ended =
+        run_with_stdin(home.path(), &["play", "story.md", "--picture", "--screenshots=slides"], "");
+    assert_eq!(ended.code, Some(0), "{}", ended.printed());
 
-        let slide = fs::read_to_string(home.path().join("slides/first.txt")).expect("a slide");
-        assert_eq!(slide.contains("lamp"), has_values, "{slide}");
+    for (name, cups) in [("first.txt", 0), ("later.txt", 9)] {
+        let slide = fs::read_to_string(home.path().join("slides").join(name)).expect("a slide");
+        let counts = ["■ lamp", "■ cup"].map(|value| slide.matches(value).count());
+        assert_eq!(counts, [3, 3 * cups], "{slide}");
     }
 }
 

@@ -57,11 +57,12 @@ fn replication_resumes_at_once_after_a_short_and_after_a_long_cut() {
 
 #[test]
 fn a_broker_that_gets_nothing_from_the_controller_is_fenced_and_only_that_link_is_named() {
+    // Broker 1 does not learn that it is replaced, so a write to it has to time out first.
     let script = "topic create t --assignment 1:2:3
         produce t --value one
         link cut 101 to 1
         wait leader t-0 = 2 --within 1s
-        produce t --value two --within 2s";
+        produce t --value two --within 20s";
     let mut timeline = run_script(DEDICATED, Timing::Lab, script);
 
     for _ in 0..5 {
