@@ -269,7 +269,8 @@ fn slides_have_captions_keep_their_scale_and_report_a_loss() {
 #[test]
 fn a_log_keeps_the_values_that_fit_when_it_grows() {
     let home = tempfile::tempdir().expect("a folder");
-    let commands = "focus scene t\ntopic create t --assignment 2:3:1\nproduce t --value lamp\nscreenshot first.txt\nproduce t --count 9 --value cup\nscreenshot later.txt";
+    let commands = "focus scene t\ntopic create t --assignment 2:3:1\nproduce t --value lamp\nscreenshot first.txt\n\
+        produce t --count 9 --value cup\nscreenshot later.txt";
     fs::write(home.path().join("story.md"), script("seed: 1", commands)).expect("written");
     let ended =
         run_with_stdin(home.path(), &["play", "story.md", "--picture", "--screenshots=slides"], "");
