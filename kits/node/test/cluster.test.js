@@ -171,7 +171,12 @@ test("a killed test process leaves nothing running", async () => {
   child.kill("SIGKILL");
   await assert.rejects(
     async () => {
-      for (const until = Date.now() + 30_000; Date.now() < until; await sleep(20)) await reach();
+      for (const until = Date.now() + 30_000; Date.now() < until; await sleep(20)) {
+        // A listener that closes resets the connections in its backlog. The next one is refused.
+        await reach().catch((error) => {
+          if (error.code !== "ECONNRESET") throw error;
+        });
+      }
     },
     { code: "ECONNREFUSED" },
   );
