@@ -13,6 +13,7 @@
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod chart_history;
 pub mod client_counters;
 pub mod client_errors;
 mod client_identity;

@@ -39,11 +39,11 @@ impl WidthBreakpoint {
 /// Classes of height.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HeightBreakpoint {
-    /// 16–29: no borders, a timeline of up to 3 rows.
+    /// 16–29: no borders, a timeline of up to 5 rows.
     Short,
     /// 30–39: a timeline of 4 rows.
     Middle,
-    /// 40 and more: a timeline of 6 rows or more.
+    /// 40 and more: a timeline of 5 rows or more.
     Tall,
 }
 
@@ -60,7 +60,8 @@ impl HeightBreakpoint {
 /// How many rows a screen leaves for the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimelineHeight {
-    /// As usual, but with events in words even at 80 × 24: for the first screen.
+    /// As usual, but with events in words even at 80 × 24: for the first screen. Two of them stay
+    /// beside the notices of a failover.
     More,
     /// As usual for the height.
     Usual,
@@ -127,12 +128,13 @@ impl ScreenLayout {
         let height = HeightBreakpoint::from_rows(area.height);
         let (headline, body_from) = if height == HeightBreakpoint::Short { (1, 2) } else { (2, 4) };
         let timeline_rows = match (height, share) {
-            (HeightBreakpoint::Short, TimelineHeight::More) if area.height >= EVENT_ROWS_FROM => 3,
+            (HeightBreakpoint::Short, TimelineHeight::More) if area.height >= EVENT_ROWS_FROM => 5,
             (HeightBreakpoint::Short, _)
             | (_, TimelineHeight::Least)
             | (HeightBreakpoint::Middle, TimelineHeight::Less) => 1,
             (HeightBreakpoint::Middle, _) | (HeightBreakpoint::Tall, TimelineHeight::Less) => 4,
             (HeightBreakpoint::Tall, _) if area.height >= HISTORY_ROWS_FROM => 8,
+            (HeightBreakpoint::Tall, TimelineHeight::More) => 5,
             (HeightBreakpoint::Tall, _) => 6,
         };
 

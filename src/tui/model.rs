@@ -389,9 +389,9 @@ impl Model {
     pub(crate) fn subject_to_explain(&self) -> ExplanationSubject {
         use kafkarium_view::PartitionSeverity::{Healthy, MissingCopy};
         if self.screen == Screen::Cluster
-            && let Some(row) = self.cluster.focused_client_row()
+            && let Some(subject) = cluster::client_subject(self)
         {
-            return row.explanation_subject();
+            return subject;
         }
 
         let is_down =

@@ -20,6 +20,7 @@ pub mod assessment;
 mod attached;
 mod backend;
 mod brokers;
+mod client_activity;
 mod client_errors;
 mod clock;
 pub mod cluster_api;
@@ -63,6 +64,9 @@ pub use attached::{
 };
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, NodeName, QuorumRoleView};
+pub use client_activity::{
+    ChartSubject, ClientActivity, LISTED_PRODUCERS_MAX, MemberSummary, ProducerSummary,
+};
 pub use client_errors::{
     ClientError, ClientErrorKey, ClientErrorKind, ClientErrorMeaning, ClientErrorResource,
     ClientErrorSeverity,
@@ -185,6 +189,8 @@ pub struct ViewRequest {
     pub group_summaries: Option<usize>,
     /// The order that decides which groups those are.
     pub group_summary_order: GroupSummaryOrder,
+    /// Include [`ClusterView::client_activity`], with this many columns in each chart.
+    pub client_activity: Option<usize>,
     /// Include topics.
     pub topics: Option<TopicsViewRequest>,
     /// Include the planned replicas of new partitions.
@@ -220,6 +226,7 @@ impl Default for ViewRequest {
             hides_internal: false,
             group_summaries: None,
             group_summary_order: GroupSummaryOrder::default(),
+            client_activity: None,
             selected: None,
             explain: None,
             at_ms: None,
@@ -305,6 +312,8 @@ pub struct ClusterView {
     pub groups: Option<GroupsScreenData>,
     /// The worst groups, if they were requested.
     pub group_summaries: Option<GroupSummaries>,
+    /// Producers, and the charts of rate and lag; empty unless they were requested.
+    pub client_activity: ClientActivity,
     /// The topics, as far as they were requested.
     pub topics: Option<TopicListView>,
     /// The planned replicas of new partitions, if they were requested.
@@ -797,7 +806,7 @@ pub enum ExplanationSubject {
     Quorum,
     /// The diagnosis with this cause.
     Diagnosis(DiagnosisCause),
-    /// An error that a client receives.
+    /// An error that a client receives, and then all other recent ones.
     ClientError(ClientErrorKey),
 }
 

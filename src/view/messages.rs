@@ -41,7 +41,7 @@ impl fmt::Display for CapturedMessageEndpoint {
 }
 
 /// How the client ids of the program's own clients begin.
-const OWN_CLIENT_PREFIX: &str = "kafkarium-";
+pub(crate) const OWN_CLIENT_PREFIX: &str = "kafkarium-";
 
 /// The client id for narrow columns: without the prefix of the program's own clients.
 pub fn short_client_id(client_id: &str) -> &str {

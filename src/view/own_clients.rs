@@ -1,6 +1,7 @@
 //! The producers and consumers that commands have started on the console's side.
 
 use crate::Rate;
+use crate::messages::OWN_CLIENT_PREFIX;
 use kafkarium_command::values::RecordRate;
 use std::sync::Arc;
 
@@ -44,9 +45,17 @@ impl OwnClient {
     pub fn consumer(name: &str, group: &str) -> OwnClient {
         OwnClient { name: name.into(), group: Some(group.into()), ..OwnClient::default() }
     }
+
+    /// The `client.id` of its requests.
+    pub fn client_id(&self) -> Arc<str> {
+        match self.group {
+            Some(_) => Arc::clone(&self.name),
+            None => format!("{OWN_CLIENT_PREFIX}{}", self.name).into(),
+        }
+    }
 }
 
 /// Whether a `client.id` is that of a command of this program, or of one of its loads.
 pub fn is_own_client_id(id: &str) -> bool {
-    id == "kafkarium" || id.starts_with("kafkarium-")
+    id == "kafkarium" || id.starts_with(OWN_CLIENT_PREFIX)
 }

@@ -251,6 +251,7 @@ impl AttachedObserverState {
         }
 
         self.observer.set_own_clients(workload.own_clients());
+        self.observer.sample_charts();
         let deleted = self.observer.take_deleted_topics();
         if deleted.is_empty() {
             self.observer.set_ledger_report(workload.ledger_report());

@@ -214,6 +214,7 @@ impl Supervisor {
         observer.set_faults(self.host.list_faults());
         observer.set_links(links);
         observer.set_own_clients(own_clients);
+        observer.sample_charts();
 
         // The ledger still counts the records of deleted topics, until the workload is told below.
         let deleted_topics = observer.take_deleted_topics();

@@ -15,7 +15,7 @@
 //! | part | module | subject |
 //! |---|---|---|
 //! | `HostInfo` | `host_info` | the cluster's name, configuration and addresses, and whether it is attached |
-//! | `ObservedTimeline` | `timeline` | the time, the events, and the strips of stalls and traffic |
+//! | `ObservedTimeline` | `timeline` | the time, the events, the strips of stalls and traffic, and the charts of clients |
 //! | `ObservedBrokers` | `brokers` | processes, liveness, outages, and the anomalies and losses of disks and links |
 //! | `ObservedController` | `brokers/controller` | the active controller, and the history of the quorum |
 //! | `ObservedMetadata` | `metadata` | the newest metadata image |

@@ -1,5 +1,5 @@
-//! The time of a cluster, and what has happened in it: the events, and the strips of stalls and
-//! traffic.
+//! The time of a cluster, and what has happened in it: the events, the strips of stalls and
+//! traffic, and the charts of clients.
 //!
 //! Invariant: a recorded state has only the ongoing events. A view of it borrows the history of the
 //! present.
@@ -7,6 +7,7 @@
 //! Not here: the storage and the texts of events (`events`).
 
 use super::event_ring::{ClusterEvent, EventRing, NewClusterEvent};
+use crate::chart_history::ChartHistory;
 use crate::meter::TimeSeriesRing;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
@@ -44,6 +45,7 @@ pub(crate) struct ObservedTimeline {
     stalls: TimeSeriesRing<u32>,
     /// Bytes a second from producers; records a second in an attached cluster.
     bytes_in: TimeSeriesRing<u64>,
+    charts: ChartHistory,
 }
 
 impl Default for ObservedTimeline {
@@ -54,6 +56,7 @@ impl Default for ObservedTimeline {
             events: EventRing::default(),
             stalls: TimeSeriesRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
             bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
+            charts: ChartHistory::default(),
         }
     }
 }
@@ -66,8 +69,9 @@ impl ObservedTimeline {
         events: EventRing,
         stalls: TimeSeriesRing<u32>,
         bytes_in: TimeSeriesRing<u64>,
+        charts: ChartHistory,
     ) -> ObservedTimeline {
-        ObservedTimeline { time, wall_clock, events, stalls, bytes_in }
+        ObservedTimeline { time, wall_clock, events, stalls, bytes_in, charts }
     }
 
     /// A copy without the history.
@@ -78,6 +82,7 @@ impl ObservedTimeline {
             events: self.events.clone_ongoing(),
             stalls: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
             bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
+            charts: ChartHistory::default(),
         }
     }
 
@@ -107,6 +112,14 @@ impl ObservedTimeline {
 
     pub(crate) fn bytes_in(&self) -> &TimeSeriesRing<u64> {
         &self.bytes_in
+    }
+
+    pub(crate) fn charts(&self) -> &ChartHistory {
+        &self.charts
+    }
+
+    pub(crate) fn charts_mut(&mut self) -> &mut ChartHistory {
+        &mut self.charts
     }
 
     /// Moves on to a time, and adds a sample to each strip.
@@ -141,6 +154,7 @@ impl ObservedTimeline {
         std::mem::swap(&mut self.wall_clock, &mut past.wall_clock);
         std::mem::swap(&mut self.stalls, &mut past.stalls);
         std::mem::swap(&mut self.bytes_in, &mut past.bytes_in);
+        std::mem::swap(&mut self.charts, &mut past.charts);
     }
 
     /// Ends an ongoing event now.

@@ -1,7 +1,7 @@
 //! Assembles the views and reports of an [`Observer`] from its readers.
 
 use super::brokers::{BrokerCardReader, QuorumReader};
-use super::clients::ClientReader;
+use super::clients::{ActivityReader, ClientReader};
 use super::diagnosis::{ClusterDiagnosisReport, Diagnoser};
 use super::explain::Explainer;
 use super::health::HealthReader;
@@ -13,9 +13,9 @@ use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_view::assessment::Finding;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::{
-    BrokerCard, ClusterHostView, ClusterView, PartitionDetailRequest, PartitionDetailView,
-    PartitionHealthCounts, PipelineGraph, TimelineEventKind, TopicSort, ViewChangeLevel,
-    ViewRequest,
+    BrokerCard, ClientActivity, ClusterHostView, ClusterView, PartitionDetailRequest,
+    PartitionDetailView, PartitionHealthCounts, PipelineGraph, TimelineEventKind, TopicSort,
+    ViewChangeLevel, ViewRequest,
 };
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ impl Observer {
             ..self.partitions.health_counts()
         };
 
-        ClusterView {
+        let mut view = ClusterView {
             at_ms: time.at_ms,
             wall_ms: time.wall_ms,
             wall_clock: Arc::clone(self.timeline.wall_clock()),
@@ -74,6 +74,7 @@ impl Observer {
             group_summaries: request.group_summaries.map(|count| {
                 diagnoser.group_summaries(count, request.group_summary_order, &lagging)
             }),
+            client_activity: ClientActivity::default(),
             rows,
             timeline: self.timeline.view(request.end_ms.unwrap_or(time.at_ms), request),
             health: HealthReader::new(self).health_summary(lagging),
@@ -112,7 +113,12 @@ impl Observer {
             link: request.link.map(|link| Box::new(link_view(self, link))),
             brokers,
             controllers: self.controller_cards(),
+        };
+
+        if let Some(columns) = request.client_activity {
+            view.client_activity = ActivityReader::new(self).activity(&view, columns);
         }
+        view
     }
 
     /// Gives the list of topics the values of an order that it cannot keep up to date itself.

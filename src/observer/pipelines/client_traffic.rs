@@ -116,6 +116,11 @@ impl ClientTopicTraffic {
         self.rate_history.downsample_latest(SAMPLE_MS * SAMPLES as u64, samples.max(1), mean)
     }
 
+    /// The seconds of the last minute in which its rate was above zero.
+    pub(crate) fn active_seconds(&self) -> usize {
+        self.rate_history.newest_samples(SAMPLES).into_iter().filter(|rate| *rate > 0).count()
+    }
+
     /// When the last records passed.
     pub(crate) fn last_transfer_ms(&self) -> Option<u64> {
         self.marks[1].map(|(at_ms, _)| at_ms)

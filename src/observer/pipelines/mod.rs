@@ -12,3 +12,4 @@ mod names;
 mod tests;
 
 pub use graph::{GroupTopicLag, PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
+pub(crate) use names::is_observer_client;

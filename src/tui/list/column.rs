@@ -9,9 +9,9 @@ use ratatui::layout::Rect;
 use std::borrow::Cow;
 
 /// The blank cells between two columns.
-pub(super) const GAP: u16 = 2;
+pub(crate) const GAP: u16 = 2;
 /// The least width of a column of names.
-const NAME_CELLS_MIN: u16 = 12;
+pub(crate) const NAME_CELLS_MIN: u16 = 12;
 
 /// The content of one column in one row.
 #[derive(Debug, Clone)]

@@ -19,10 +19,10 @@ pub(crate) mod spec;
 pub(crate) mod state;
 mod view;
 
-pub(crate) use column::{Cell, Column};
+pub(crate) use column::{Cell, Column, GAP, NAME_CELLS_MIN};
 pub(crate) use names::{FittedNames, NameWidths, shorten_names};
 pub use spec::DrawnList;
 pub(crate) use spec::ListSpec;
 pub use state::{HostSortKey, ListCursor, ListOrder, ListState, SelectionMove};
 pub(crate) use state::{scroll_offset_for, visible_rows};
-pub(crate) use view::{List, ListFocus, draw_scrollbar, format_position};
+pub(crate) use view::{Excerpt, List, ListFocus, draw_scrollbar, format_position};

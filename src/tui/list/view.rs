@@ -93,6 +93,19 @@ pub(crate) struct List<'a, T> {
     /// Blank rows above the headings, in which the caller draws.
     top_margin: u16,
     is_name_shown_elsewhere: bool,
+    excerpt: Option<Excerpt>,
+}
+
+/// How the rows of a list relate to a longer one, from which their owner has chosen them.
+pub(crate) struct Excerpt {
+    /// The index of each row in the longer list, in which keys and the mouse move.
+    pub indexes: Vec<usize>,
+    /// The length of that list.
+    pub total: usize,
+    /// The items that not even that list has. The title counts them too.
+    pub omitted: usize,
+    /// The orders in which the owner can sort it.
+    pub orders: Vec<ListOrder>,
 }
 
 /// The cells of the rows around the selection, and the widths that follow from them.
@@ -136,6 +149,7 @@ impl<'a, T> List<'a, T> {
             empty_text: (Cow::default(), ColorRole::Dim),
             top_margin: 0,
             is_name_shown_elsewhere: false,
+            excerpt: None,
         }
     }
 
@@ -222,6 +236,12 @@ impl<'a, T> List<'a, T> {
     #[must_use]
     pub(crate) fn window(self, from: usize, total: usize) -> List<'a, T> {
         List { rows_from: from, total, ..self }
+    }
+
+    /// Declares that the rows are chosen from a longer list.
+    #[must_use]
+    pub(crate) fn excerpt(self, excerpt: Excerpt) -> List<'a, T> {
+        List { excerpt: Some(excerpt), ..self }
     }
 
     /// Lets a window scroll, and highlights the selected item if the window has it.
@@ -478,8 +498,15 @@ impl<'a, T> List<'a, T> {
         panel.with_status(status).focused(self.focus == ListFocus::Focused).draw(pen, area);
     }
 
-    /// The position of the selection, or else the number of rows that are left out.
+    /// The position of the selection, or else the number of rows that are left out. An excerpt
+    /// counts the rows that it shows.
     fn status(&self, visible: &Range<usize>) -> String {
+        if let Some(Excerpt { total, omitted, .. }) = &self.excerpt
+            && (1..total + omitted).contains(&visible.len())
+        {
+            return format_position(visible.len() - 1, total + omitted);
+        }
+
         match self.total - visible.len() {
             _ if self.cursor.is_some() && self.total > 0 => {
                 format_position(self.selected, self.total)
@@ -506,19 +533,24 @@ impl<'a, T> List<'a, T> {
             return;
         }
 
+        let whole_index = |index: usize| match &self.excerpt {
+            Some(excerpt) => excerpt.indexes.get(index).copied().unwrap_or(0),
+            None => index,
+        };
+        let sortable = self.columns.iter().filter(|column| column.is_sortable);
+        let (total, orders) = match &self.excerpt {
+            Some(excerpt) => (excerpt.total, excerpt.orders.clone()),
+            None => (self.total, sortable.map(first_order).collect()),
+        };
+
         let drawn = DrawnList {
             spec,
             is_focused: self.focus == ListFocus::Focused,
             rows,
-            first: visible.start,
-            selected: self.selected,
-            total: self.total,
-            orders: self
-                .columns
-                .iter()
-                .filter(|column| column.is_sortable)
-                .map(first_order)
-                .collect(),
+            first: whole_index(visible.start),
+            selected: whole_index(self.selected),
+            total,
+            orders,
         };
         if !self.is_selectable {
             pen.record(area, || Target::Table(drawn));
@@ -528,7 +560,7 @@ impl<'a, T> List<'a, T> {
         pen.record(area, || Target::List(drawn));
         for (index, y) in visible.clone().zip(rows.y..) {
             pen.record(Rect { x: area.x, y, width: area.width - 1, height: 1 }, || {
-                Target::Row(index)
+                Target::Row(whole_index(index))
             });
         }
         if self.cursor.is_some() && visible.len() < self.total {

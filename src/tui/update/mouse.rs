@@ -225,7 +225,7 @@ fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
     if frame.timeline.contains(Position { x, y }) {
         model.cluster.pane = ClusterPane::Timeline;
         let events = timeline::event_area(frame.timeline);
-        if y < events.bottom() {
+        if y >= events.y {
             let lines = event_list::lines(&view, events, model.cluster.event);
             let clicked = lines.iter().find(|(row, _)| *row == y && !is_double);
             return clicked
@@ -233,6 +233,9 @@ fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
         }
 
         let axis = TimeAxis::new(frame.timeline, &model.view);
+        if x < axis.x {
+            return Vec::new();
+        }
         model.drag_axis = Some(axis);
         // The view has moved since the first click of a double click.
         return if is_double { Vec::new() } else { go_to_nearest_event(model, &axis, x) };

@@ -17,6 +17,8 @@ use ratatui::layout::Rect;
 /// Events of one kind within this time share a line, such as the two of `kill 2 3`. In
 /// milliseconds.
 const SAME_MOMENT_MS: u64 = 300;
+/// A fault keeps a line above the events that follow it within this time, in milliseconds.
+const EFFECT_DELAY_MAX_MS: u64 = 15_000;
 
 /// The events of one line, the oldest first. There is at least one.
 pub(crate) struct EventLine<'a> {
@@ -190,10 +192,21 @@ fn newest_lines(
         match lines.iter().position(can_share) {
             Some(index) => lines[index].events.insert(0, event),
             None if lines.len() < count => lines.push(EventLine::of(event)),
+            None if selected.is_none() && is_missing_cause(event, &lines) => {
+                lines[count - 1] = EventLine::of(event);
+            }
             None => {}
         }
     }
     lines
+}
+
+/// Whether an event is a fault or a repair whose effects have taken all of these later lines.
+fn is_missing_cause(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
+    let [newest, _, ..] = later else { return false };
+    event.kind.is_intervention()
+        && newest.newest().at_ms <= event.at_ms + EFFECT_DELAY_MAX_MS
+        && !later.iter().any(|line| line.newest().kind.is_intervention())
 }
 
 pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, selected: Option<u64>) {

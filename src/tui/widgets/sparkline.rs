@@ -40,7 +40,8 @@ pub(crate) fn draw_resampled(
     }
 }
 
-fn bar_glyph(value: u64, top: u64) -> &'static str {
+/// The bar of a value, on a scale from 0 to `top`, which is above 0.
+pub(crate) fn bar_glyph(value: u64, top: u64) -> &'static str {
     let index = (u128::from(value) * 6).div_ceil(u128::from(top));
     SPARK[(index as usize).min(6)]
 }

@@ -1,11 +1,10 @@
-//! The timeline: the last events in words, above a time axis with a tick for each. In the past of a
-//! live cluster the axis stays, and a playhead moves on it.
+//! The timeline: the last events in words, below a title with a time axis that has a tick for each.
+//! In the past of a live cluster the axis stays, and a playhead moves on it.
 //!
 //! ```text
-//! Timeline ──────────────────────────────────────── { } event  Space pause
+//! Timeline ───── { } event  Space pause ─ −60 s ──────────────────┴┴─┃ now
 //! 12:04:29.1  kill −9 broker 2
 //! 12:04:29.7  the controller fenced broker 2
-//! −60 s ──────────────────────────────────────────────────────────┴┴─┃ now
 //! ```
 //! Invariant: the cost depends only on the visible events and the width.
 //!
@@ -17,20 +16,20 @@ use crate::glyphs;
 use crate::key_binding::{KeyBindingRequirement, pause_key_hint};
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_bytes, format_count, format_round_duration, pluralize};
-use crate::pen::{Pen, styled, styled_width};
+use crate::pen::{Pen, longest_fitting, styled, styled_width, width};
 use crate::theme::ColorRole;
 use kafkarium_view::{ClusterView, ViewTimeMode};
 use ratatui::layout::Rect;
 
-/// From this height on, the timeline has a title.
-const TITLE_FROM_ROWS: u16 = 4;
-/// From this height on, it also has the histories of stalls and of writes.
+/// From this height on, the timeline has the histories of stalls and of writes.
 pub(crate) const HISTORIES_FROM_ROWS: u16 = 7;
 const HISTORY_ROWS: u16 = 2;
-/// The columns at the left of the axis: for its length, or for the names and scales of the
-/// histories.
-const LABEL_CELLS: u16 = 7;
-const HISTORY_LABEL_CELLS: u16 = 24;
+/// The share of the width at the left of the axis, for the title and the texts beside charts, and
+/// its limit in cells.
+const TEXT_PERCENT: u32 = 55;
+const TEXT_CELLS_MAX: u32 = 76;
+/// The cells at the right of the axis, for the playhead and the word beside it.
+pub(crate) const PLAYHEAD_CELLS: u16 = 6;
 
 /// The time axis: its columns and their times.
 #[derive(Debug, Clone, Copy)]
@@ -44,11 +43,10 @@ pub struct TimeAxis {
 }
 
 impl TimeAxis {
-    /// The axis of a timeline in `area`.
+    /// The axis of a timeline in `area`. All areas with the same columns have the same axis.
     pub fn new(area: Rect, view: &ClusterView) -> TimeAxis {
-        let x = area.x
-            + if area.height >= HISTORIES_FROM_ROWS { HISTORY_LABEL_CELLS } else { LABEL_CELLS };
-        let end = area.right().saturating_sub(if area.width >= 140 { 10 } else { 6 }).max(x + 1);
+        let x = area.x + (u32::from(area.width) * TEXT_PERCENT / 100).min(TEXT_CELLS_MAX) as u16;
+        let end = area.right().saturating_sub(PLAYHEAD_CELLS).max(x + 1);
         TimeAxis {
             x,
             end,
@@ -57,7 +55,7 @@ impl TimeAxis {
         }
     }
 
-    fn width(&self) -> u16 {
+    pub(crate) fn width(&self) -> u16 {
         self.end - self.x
     }
 
@@ -69,7 +67,7 @@ impl TimeAxis {
     }
 
     /// The column of the playhead: the end, or the time in the past that is shown.
-    fn playhead_column(&self, view: &ClusterView) -> u16 {
+    pub(crate) fn playhead_column(&self, view: &ClusterView) -> u16 {
         if view.at_ms >= self.now_ms {
             self.end
         } else {
@@ -87,11 +85,10 @@ impl TimeAxis {
 
 /// The rows of a timeline that list events.
 pub(crate) fn event_area(area: Rect) -> Rect {
-    let title_rows = u16::from(area.height >= TITLE_FROM_ROWS);
     let history_rows = if area.height >= HISTORIES_FROM_ROWS { HISTORY_ROWS } else { 0 };
     Rect {
-        y: area.y + title_rows,
-        height: area.height.saturating_sub(title_rows + history_rows + 1),
+        y: area.y + 1 + history_rows,
+        height: area.height.saturating_sub(1 + history_rows),
         ..area
     }
 }
@@ -110,14 +107,16 @@ pub(crate) fn draw(
     }
     let axis = TimeAxis::new(area, view);
     let events = event_area(area);
-    let axis_row = Rect { y: area.bottom() - 1, height: 1, ..area };
+    let axis_row = Rect { height: 1, ..area };
 
-    if area.height >= TITLE_FROM_ROWS {
-        draw_title(pen, frame, view, selected.is_some(), is_focused);
-    }
     event_list::draw(pen, events, view, selected);
     if area.height >= HISTORIES_FROM_ROWS {
-        draw_histories(pen, Rect { y: events.bottom(), height: HISTORY_ROWS, ..area }, view, axis);
+        draw_histories(
+            pen,
+            Rect { y: axis_row.bottom(), height: HISTORY_ROWS, ..area },
+            view,
+            axis,
+        );
     }
 
     // With a single row, the selected event takes the place of the axis.
@@ -132,7 +131,10 @@ pub(crate) fn draw(
                 &EventLine::of(event).pieces(pen.theme, view, cells, true),
             );
         }
-        None => draw_axis(pen, axis_row, view, axis, is_focused),
+        None => {
+            let title_end = draw_axis(pen, axis_row, view, axis, is_focused);
+            draw_title(pen, frame, title_end, view, selected.is_some(), is_focused);
+        }
     }
     let x = pen.draw_text(axis.end, axis_row.y, 1, glyphs::BAR, pen.theme.bold(clock_color(view)));
     let cells = area.right().saturating_sub(x);
@@ -165,10 +167,11 @@ fn clock_label(view: &ClusterView) -> &'static str {
     }
 }
 
-/// Draws the rule above the timeline, with the keys for time that work now.
+/// Draws the title up to the column `end`, with the keys for time that work now.
 fn draw_title(
     pen: &mut Pen<'_>,
     frame: &ScreenLayout,
+    end: u16,
     view: &ClusterView,
     has_selection: bool,
     is_focused: bool,
@@ -181,7 +184,13 @@ fn draw_title(
     )];
     if view.timeline.dropped > 0 {
         let dropped = pluralize(view.timeline.dropped.into(), "older event");
-        title.push(styled(format!("  without {dropped}"), theme.fg(ColorRole::Lag)));
+        let long = format!("  without {dropped}");
+        let short = format!("  {} omitted", format_count(view.timeline.dropped.into()));
+        let cells = end.saturating_sub(area.x + styled_width(&title));
+        title.push(styled(
+            longest_fitting(&[&long, &short], cells).to_owned(),
+            theme.fg(ColorRole::Lag),
+        ));
     }
 
     let is_recalled = view.host.can.recall && matches!(view.clock, ViewTimeMode::Rewound { .. });
@@ -195,12 +204,20 @@ fn draw_title(
     let works = keys.into_iter().filter(|(.., requirement, has_effect)| {
         requirement.is_available(&view.host) && *has_effect
     });
-    let keys: Vec<_> = works.map(|(key, label, ..)| (key, label)).collect();
+    let mut keys: Vec<_> = works.map(|(key, label, ..)| (key, label)).collect();
 
-    let right = area.right().saturating_sub(u16::from(frame.width >= WidthBreakpoint::Medium));
-    let keys_x = pen.draw_keys_right(area.x + styled_width(&title) + 3, right, area.y, &keys);
-    let end = keys_x - u16::from(keys_x < right);
-    pen.draw_titled_rule(area.x, end, area.y, &title, &[]);
+    // A timeline of one row belongs to a screen with keys of its own.
+    if frame.width == WidthBreakpoint::Narrow || area.height == 1 {
+        keys.clear();
+    }
+    let start = area.x + styled_width(&title) + 3;
+    while !keys.is_empty() && start + pen.keys_width(&keys) >= end {
+        keys.pop();
+    }
+
+    let rule_end =
+        if keys.is_empty() { end } else { pen.draw_keys_right(start, end - 1, area.y, &keys) - 1 };
+    pen.draw_titled_rule(area.x, rule_end, area.y, &title, &[]);
 }
 
 /// The partitions that were stalled or had no leader, and the rate of writes, each with the value
@@ -220,22 +237,30 @@ fn draw_histories(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeA
         (format!("in, up to {highest_rate}"), writes, ColorRole::SyncLow),
     ];
     for ((label, samples, role), y) in histories.into_iter().zip(area.y..) {
-        pen.draw_text(area.x + 1, y, HISTORY_LABEL_CELLS - 2, &label, theme.fg(ColorRole::Dim));
+        pen.draw_text_right(area.x, axis.x - 1, y, &label, theme.fg(ColorRole::Dim));
         let style = |value: u64| Some(theme.fg(if value == 0 { ColorRole::Line } else { role }));
         sparkline::draw_resampled(pen, axis.x, y, axis.width(), samples, style);
     }
 }
 
-/// The length of the axis, its line with a tick for each event, and the playhead.
-fn draw_axis(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, axis: TimeAxis, is_focused: bool) {
+/// Draws the length of the axis, its line with a tick for each event, and the playhead. Returns the
+/// first column of all that.
+fn draw_axis(
+    pen: &mut Pen<'_>,
+    row: Rect,
+    view: &ClusterView,
+    axis: TimeAxis,
+    is_focused: bool,
+) -> u16 {
     let theme = pen.theme;
-    let label = format!("−{}", format_round_duration(axis.window_ms));
+    let label = format!(" −{} ", format_round_duration(axis.window_ms));
     let label_style = theme.fg(if is_focused { ColorRole::Focus } else { ColorRole::Faint });
     pen.draw_repeated_glyph(axis.x, row.y, axis.width(), "─", theme.fg(ColorRole::Line));
     let events = view.timeline.events.iter().filter(|event| !event_list::is_past_stall(event));
     for column in events.filter_map(|event| axis.column_of(event.at_ms)) {
         pen.draw_text(column, row.y, 1, "┴", theme.fg(ColorRole::Dim));
     }
-    pen.draw_text_right(row.x, axis.x, row.y, &format!("{label} "), label_style);
+    pen.draw_text_right(row.x, axis.x, row.y, &label, label_style);
     pen.draw_text(axis.playhead_column(view), row.y, 1, glyphs::BAR, theme.bold(clock_color(view)));
+    axis.x.saturating_sub(width(&label))
 }

@@ -250,12 +250,12 @@ fn the_mouse_seeks_on_every_screen() {
     for screen in ['1', '2', '4', '5', '6', '7'] {
         let mut console = console(160, 45);
         console.keys(&screen.to_string());
-        let row = console.model.layout().expect("there is room").timeline.bottom() - 1;
-        console.send(mouse(MouseEventKind::Down(MouseButton::Left), 140, row));
+        let row = console.model.layout().expect("there is room").timeline.y;
+        console.send(mouse(MouseEventKind::Down(MouseButton::Left), 148, row));
         console.refresh();
         let clicked = behind_ms(&console).expect("the past");
         assert!((3_000..5_000).contains(&clicked), "{screen}: {clicked}");
-        console.send(mouse(MouseEventKind::Drag(MouseButton::Left), 146, row));
+        console.send(mouse(MouseEventKind::Drag(MouseButton::Left), 151, row));
         console.refresh();
         assert!(behind_ms(&console).is_some_and(|behind| behind < clicked), "{screen}");
         console.send(mouse(MouseEventKind::Drag(MouseButton::Left), 158, row));
@@ -318,11 +318,11 @@ fn no_records_are_requested_in_the_past() {
     }
     let mut console = open();
     console.keys("/apple");
-    let row = console.model.layout().expect("there is room").timeline.bottom() - 1;
+    let row = console.model.layout().expect("there is room").timeline.y;
     let press = MouseEventKind::Down(MouseButton::Left);
     console.send(Msg::Mouse(MouseEvent {
         kind: press,
-        column: 60,
+        column: 100,
         row,
         modifiers: KeyModifiers::NONE,
     }));

@@ -76,7 +76,8 @@ fn the_legend_has_exactly_the_symbols_of_the_screen() {
         let text = console.text();
         let body = console.model.layout().expect("large enough").body;
         let rows: Vec<&str> = text.lines().skip(body.y.into()).take(body.height.into()).collect();
-        let (above, legend) = rows.split_at(rows.len() - 2);
+        let clients = rows.iter().position(|row| row.starts_with(" Producers")).expect("a list");
+        let (above, legend) = rows[..clients].split_at(clients - 2);
         let symbols = |text: &str| {
             BTreeSet::from_iter(text.chars().filter(|one| "◆★☆●○✕◎▲◌‖⊘≈▽▾▸".contains(*one)))
         };
@@ -100,12 +101,7 @@ fn several_faults_of_a_broker_and_of_a_command_are_all_named() {
 
         console.execute("kill 2 3");
         console.advance(50);
-        // At 80 × 24 the steps of the failover have the timeline's row.
-        let expected = if rows == 24 {
-            "Broker 3:  ✓ killed"
-        } else {
-            "kill −9 broker 2; kill −9 broker 3"
-        };
+        let expected = "kill −9 broker 2; kill −9 broker 3";
         assert!(console.text().contains(expected), "{}", console.text());
     }
 }
@@ -118,7 +114,7 @@ fn a_click_on_an_event_selects_it_and_goes_to_its_time() {
         45,
     );
     let event = console.model.view.timeline.events.last().expect("the fault").clone();
-    let row = console.model.layout().expect("large enough").timeline.bottom() - 2;
+    let row = console.model.layout().expect("large enough").timeline.bottom() - 1;
     let kind = MouseEventKind::Down(MouseButton::Left);
     console.send(Msg::Mouse(MouseEvent { kind, column: 20, row, modifiers: KeyModifiers::NONE }));
     console.refresh();

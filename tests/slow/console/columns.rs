@@ -77,7 +77,7 @@ fn one_long_name_leaves_the_other_columns_their_place() {
         console.advance(1_000);
 
         for (tab, texts) in [
-            ("1", ["◆ leader", "MEMBERS"]),
+            ("1", ["◆ leader", "lag 0"]),
             ("4", ["MEMBERS", "LAST 60 S"]),
             ("5", ["RECORDS/S", "SIZE"]),
         ] {
@@ -162,10 +162,10 @@ fn the_first_screen_sorts_all_groups_and_not_only_those_in_view() {
     console.press(KeyCode::BackTab);
 
     for (keys, heading, first) in [
-        ("ss", "LAG IN RECORDS ↓", "▍group-20"),
-        ("I", "LAG IN RECORDS ↑", "▍group-19"),
-        ("ss", "STATE ↑", "▍group-20"),
-        ("sI", "GROUP ↓", "▍group-29"),
+        ("ss", "by lag ↓", "▍group-20"),
+        ("I", "by lag ↑", "▍group-19"),
+        ("ss", "by state ↑", "▍group-20"),
+        ("sI", "by name ↓", "▍group-29"),
     ] {
         console.keys(keys);
         assert_shows(&rows_below(&console, heading)[0], &[first]);
@@ -173,8 +173,9 @@ fn the_first_screen_sorts_all_groups_and_not_only_those_in_view() {
 
     console.execute("consume jobs --group group-07 --name reader");
     console.advance(5_000);
-    click_on(&mut console, "MEMBERS");
-    assert_shows(&rows_below(&console, "MEMBERS ↓")[0], &["group-07"]);
+    console.keys("ss");
+    click_on(&mut console, "s sort");
+    assert_shows(&rows_below(&console, "by members ↓")[0], &["group-07"]);
 }
 
 #[test]
@@ -206,8 +207,9 @@ fn clients_pipelines_and_tables_without_a_selection_sort_by_their_numbers() {
     assert_eq!(loads_below(&console, "RECORDS/S ↑"), "acb");
 
     console.keys("1");
-    click_on(&mut console, "RATE");
-    assert_eq!(loads_below(&console, "RATE ↓"), "bca");
+    console.press(KeyCode::BackTab);
+    console.keys("s");
+    assert_eq!(loads_below(&console, "by rate ↓"), "bca");
 
     console.keys("2ss");
     let sequences = |console: &SimulatedConsole, heading| -> Vec<u64> {

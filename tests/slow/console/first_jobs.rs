@@ -96,7 +96,12 @@ fn kill_and_start_a_leader(terminal: &mut PtyTerminal) {
 }
 
 fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
-    wait_for_row(terminal, &["orders-app ", "≤ 2 s"]);
+    terminal.wait_until("the group keeps up", |terminal| {
+        let text = terminal.text();
+        let trends = ["grows", "lags", "catches up", "no commits"];
+        let row = text.lines().find(|row| row.contains("orders-app ") && row.contains("2 members"));
+        row.is_some_and(|row| !trends.iter().any(|trend| row.contains(trend)))
+    });
     select_row(terminal, "orders-app");
     terminal.keys("\r");
     press(terminal, "Tab", "Tab pane");
@@ -120,7 +125,7 @@ fn play_first_jobs(columns: u16, rows: u16) {
     let terminal =
         &mut PtyTerminal::start(up_command(home.path(), &["--ephemeral"]), columns, rows);
     wait_for_row(terminal, &["HEALTHY", "14 partitions"]);
-    terminal.wait_for_text("LAG IN RECORDS");
+    terminal.wait_for_text("Producers and consumer groups");
     write_and_read_a_new_topic(terminal);
     select_row(terminal, "orders");
     if terminal.text().contains("▸ orders") {

@@ -65,7 +65,7 @@ fn a_load_and_the_members_of_a_group_are_started_suspended_and_stopped() {
     assert!(record_count(&mut console) > 100);
     assert_eq!(row_with(&console, "shop-readers  ").split_whitespace().nth(1), Some("2"));
 
-    select(&mut console, "produces to shop");
+    select(&mut console, "writes shop");
     console.keys("S");
     console.advance(1_000);
     let when_suspended = record_count(&mut console);
@@ -80,7 +80,7 @@ fn a_load_and_the_members_of_a_group_are_started_suspended_and_stopped() {
     console.advance(6_000);
     assert_eq!(row_with(&console, "shop-readers  ").split_whitespace().nth(1), Some("1"));
 
-    select(&mut console, "produces to shop");
+    select(&mut console, "writes shop");
     console.keys("Q");
     console.advance(1_000);
     let when_stopped = record_count(&mut console);
@@ -98,7 +98,7 @@ fn undo_starts_a_killed_broker_although_a_load_was_started_later() {
 
     console.keys("u");
     console.advance(3_000);
-    assert_shows(&console.text(), &["[● broker 1]", "produces to shop"]);
+    assert_shows(&console.text(), &["[● broker 1]", "writes shop"]);
 }
 
 #[test]

@@ -280,7 +280,13 @@ fn check_widths(mut console: SimulatedConsole) {
                 let is_counted = [format!("of {}", list.total), format!("{hidden} more")]
                     .iter()
                     .any(|it| screen.contains(it));
-                assert!(is_counted, "{keys:?} {list:?}\n{screen}");
+                // The first screen also counts the groups that the host has left out.
+                let groups = console.model.view.group_summaries.iter();
+                let omitted: usize = groups.map(|all| all.total - all.rows.len()).sum();
+                assert!(
+                    is_counted || screen.contains(&format!("of {}", list.total + omitted)),
+                    "{keys:?} {list:?}\n{screen}"
+                );
             }
         }
     }

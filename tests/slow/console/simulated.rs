@@ -155,7 +155,7 @@ fn the_replica_of_a_dead_broker_can_be_inspected() {
 fn a_world_follows_the_mouse_that_was_pressed_on_the_timeline_and_no_other() {
     let mut sim = SimConsoles::new(7);
     sim.advance(6_000);
-    let row = sim.consoles[1].layout().expect("there is room").timeline.bottom() - 1;
+    let row = sim.consoles[1].layout().expect("there is room").timeline.y;
     let mouse = |sim: &mut SimConsoles, kind: fn(MouseButton) -> MouseEventKind, (column, row)| {
         let event = MouseEvent {
             kind: kind(MouseButton::Left),
@@ -171,9 +171,9 @@ fn a_world_follows_the_mouse_that_was_pressed_on_the_timeline_and_no_other() {
         sim.refresh();
         Some(sim.at_ms())
     };
-    let pressed = mouse(&mut sim, MouseEventKind::Down, (144, row)).expect("it goes back");
-    let on = mouse(&mut sim, MouseEventKind::Drag, (146, row)).expect("and on");
-    let back = mouse(&mut sim, MouseEventKind::Drag, (142, row)).expect("and back");
+    let pressed = mouse(&mut sim, MouseEventKind::Down, (150, row)).expect("it goes back");
+    let on = mouse(&mut sim, MouseEventKind::Drag, (151, row)).expect("and on");
+    let back = mouse(&mut sim, MouseEventKind::Drag, (149, row)).expect("and back");
     assert!(back < pressed && pressed < on && on - back < 3_000, "{back} {pressed} {on}");
     mouse(&mut sim, MouseEventKind::Down, (20, 20));
     assert_eq!(mouse(&mut sim, MouseEventKind::Drag, (25, 20)), None, "it was pressed elsewhere");

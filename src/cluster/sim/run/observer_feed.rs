@@ -117,6 +117,7 @@ impl SimObserver {
         if is_due {
             self.next_snapshot = world.now.plus_millis(SNAPSHOT_INTERVAL_MS);
             self.refresh_snapshots(world);
+            self.observer.sample_charts();
             world.observed_commits.clear();
         }
     }

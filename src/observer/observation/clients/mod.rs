@@ -2,6 +2,7 @@
 //!
 //! Not here: how clients become applications (`observer/pipelines`).
 
+mod activity;
 pub(super) mod coordinator_snapshots;
 pub(super) mod coordinators;
 mod follower_fetch;
@@ -11,11 +12,12 @@ mod problems;
 mod reader;
 pub mod shares;
 
+pub(super) use activity::ActivityReader;
 pub(super) use reader::ClientReader;
 
 use crate::client_errors::ClientErrorLog;
 use crate::meter::RateMeter;
-use crate::pipelines::client_traffic::ObservedClientTraffic;
+use crate::pipelines::client_traffic::{CLIENT_EXPIRY_MS, ObservedClientTraffic};
 use kafkarium_view::OwnClient;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,6 +36,8 @@ pub(crate) struct ObservedClients {
     own: Vec<OwnClient>,
     /// The rate of each load, by its name.
     load_rates: BTreeMap<Arc<str>, RateMeter>,
+    /// When each load last ran, by its client id. An entry outlives the load's traffic.
+    loads_seen_ms: BTreeMap<Arc<str>, u64>,
 }
 
 impl ObservedClients {
@@ -51,7 +55,11 @@ impl ObservedClients {
         let traffic = self.traffic.clone_for_recording();
         let restored =
             ObservedClients::restore(traffic, self.errors.clone(), self.is_without_quotas);
-        ObservedClients { own: self.own.clone(), ..restored }
+        ObservedClients {
+            own: self.own.clone(),
+            loads_seen_ms: self.loads_seen_ms.clone(),
+            ..restored
+        }
     }
 
     /// The clients that write and read.
@@ -82,7 +90,9 @@ impl ObservedClients {
             meter.record(now_ms, load.acked);
             load.acked_per_s = meter.rate();
             self.load_rates.insert(Arc::clone(&load.name), meter);
+            self.loads_seen_ms.insert(load.client_id(), now_ms);
         }
+        self.loads_seen_ms.retain(|_, seen_ms| now_ms < *seen_ms + 2 * CLIENT_EXPIRY_MS);
         self.own = clients;
     }
 
@@ -103,5 +113,20 @@ impl ObservedClients {
     /// Their approximate size in memory, without the data that they share with others.
     pub(crate) fn unshared_bytes(&self, other: &ObservedClients) -> usize {
         self.traffic.unshared_bytes(&other.traffic) + self.errors.unshared_bytes(&other.errors)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn loads_that_have_ended_are_forgotten() {
+        let mut clients = ObservedClients::default();
+        for number in 0..10 {
+            let load = OwnClient { name: format!("load-{number}").into(), ..OwnClient::default() };
+            clients.set_own(vec![load], number * CLIENT_EXPIRY_MS);
+        }
+        assert_eq!(clients.loads_seen_ms.len(), 2);
     }
 }

@@ -3,8 +3,8 @@
 
 use super::{Explainer, explanation_of, observed_step};
 use kafkarium_view::{
-    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause,
-    TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, ClientErrorKey, ClusterProblemDiagnosis,
+    DiagnosisCause, TimelineEventKind,
 };
 
 /// A stall that began at most this long before a cause was measured counts as its effect, in
@@ -146,6 +146,21 @@ impl Explainer<'_> {
         let mut explanation = explanation_of("What do clients get?", steps);
         self.append_diagnosis(&mut explanation, diagnosis);
         explanation
+    }
+
+    /// One error of a client, and then all other recent ones; `None` if it is forgotten.
+    pub(super) fn explain_client_errors(
+        &self,
+        first: &ClientErrorKey,
+    ) -> Option<CausalExplanation> {
+        let error = self.client_errors.series.iter().find(|error| error.key == *first)?;
+        let mut explanation =
+            self.explain_client_diagnosis(&self.diagnoser.diagnose_client_error(error));
+
+        for other in self.diagnoser.recent_client_errors().iter().filter(|one| one.key != *first) {
+            self.append_diagnosis(&mut explanation, &self.diagnoser.diagnose_client_error(other));
+        }
+        Some(explanation)
     }
 
     /// Adds a symptom and its cause after the observed steps.

@@ -170,10 +170,7 @@ impl<'a> Explainer<'a> {
             ExplanationSubject::Diagnosis(cause) => self.explain_client_diagnosis(
                 self.diagnoser.all_diagnoses().iter().find(|one| one.cause == *cause)?,
             ),
-            ExplanationSubject::ClientError(key) => {
-                let error = self.client_errors.series.iter().find(|error| error.key == *key)?;
-                self.explain_client_diagnosis(&self.diagnoser.diagnose_client_error(error))
-            }
+            ExplanationSubject::ClientError(key) => self.explain_client_errors(key)?,
             ExplanationSubject::Clock => self.explain_paused_clock(),
             ExplanationSubject::Transaction(id) => self.explain_transaction(id)?,
         })

@@ -10,6 +10,7 @@ mod metadata;
 pub(super) mod partitions;
 mod snapshots;
 
+use super::clients::{ActivityReader, ClientReader};
 use super::{HostDelays, HostEventDescription, NetworkLinkReport, Observer};
 use crate::client_counters::ConnectionTrafficReport;
 use crate::client_errors::{ClientErrorLog, SERIES_GAP_MS};
@@ -196,6 +197,23 @@ impl Observer {
     /// Sets the loads and consumers that the host runs.
     pub fn set_own_clients(&mut self, clients: Vec<kafkarium_view::OwnClient>) {
         self.clients.set_own(clients, self.timeline.now_ms());
+    }
+
+    /// Adds the present rates and lags to their charts, if that is due. Called after each round of
+    /// snapshots.
+    pub fn sample_charts(&mut self) {
+        let now_ms = self.timeline.now_ms();
+        if !self.timeline.charts().is_sample_due(now_ms) {
+            return;
+        }
+
+        let producers = ActivityReader::new(self).producer_readings();
+        let lags = self.coordinators.groups().current_lags(
+            now_ms,
+            self.host.is_attached(),
+            &ClientReader::new(self).group_lookups(),
+        );
+        self.timeline.charts_mut().sample(now_ms, producers, lags);
     }
 
     /// Sets the losses of all producers, which include those of the ledger.

@@ -26,6 +26,7 @@ use super::super::rule_checks::RuleChecks;
 use super::super::snapshot_planner::SnapshotPlanner;
 use super::super::timeline::ObservedTimeline;
 use super::super::{ObservedClusterInfo, Observer};
+use crate::chart_history::ChartHistory;
 use crate::client_errors::ClientErrorLog;
 use crate::meter::TimeSeriesRing;
 use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
@@ -65,6 +66,8 @@ struct StoredState<'a> {
     events: Cow<'a, EventRing>,
     stalls: Cow<'a, TimeSeriesRing<u32>>,
     bytes_in: Cow<'a, TimeSeriesRing<u64>>,
+    #[serde(default, skip_serializing_if = "ChartHistory::is_empty")]
+    charts: Cow<'a, ChartHistory>,
     #[serde(with = "super::stored_faults")]
     faults: Cow<'a, [ActiveFault]>,
     links: Cow<'a, BTreeMap<Link, ObservedLink>>,
@@ -140,6 +143,7 @@ impl<'a> StoredState<'a> {
             events: Cow::Borrowed(timeline.events()),
             stalls: Cow::Borrowed(timeline.stalls()),
             bytes_in: Cow::Borrowed(timeline.bytes_in()),
+            charts: Cow::Borrowed(timeline.charts()),
             faults: Cow::Borrowed(faults.active()),
             links: Cow::Borrowed(faults.links()),
             ledger: ledger.report().map(Cow::Borrowed),
@@ -182,6 +186,7 @@ impl<'a> StoredState<'a> {
                 self.events.into_owned(),
                 self.stalls.into_owned(),
                 self.bytes_in.into_owned(),
+                self.charts.into_owned(),
             ),
             brokers: ObservedBrokers::restore(
                 self.brokers.into_owned(),

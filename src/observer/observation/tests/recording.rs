@@ -6,7 +6,7 @@ use crate::observation::recorder::{
     ClusterStateRecorder, FRAME_INTERVAL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, RecordingLimits,
 };
 use kafkarium_faults::{FaultCategory, FaultId};
-use kafkarium_view::GroupsViewParameters;
+use kafkarium_view::{ChartSubject, GroupsViewParameters, OwnClient};
 
 /// A cluster whose observer is recorded after every round.
 struct RecordedHost {
@@ -90,6 +90,36 @@ fn a_past_view_is_unchanged_by_later_events() {
         ViewTimeMode::Rewound { behind_ms }
     );
     assert_eq!(recorded.host.view(), after, "the present is as it was");
+}
+
+#[test]
+fn the_past_and_a_file_have_the_charts_of_the_present() {
+    let mut recorded = RecordedHost::new(1, LIMITS);
+    let mut load = OwnClient { name: "shop".into(), ..OwnClient::default() };
+    for step in 0..40 {
+        load.acked += if step < 20 { 50 } else { 10 };
+        recorded.advance(500, 1);
+        recorded.host.observer.set_own_clients(vec![load.clone()]);
+        recorded.host.observer.sample_charts();
+    }
+
+    let now_ms = recorded.host.now_ms;
+    let subject = ChartSubject::Rate(load.client_id());
+    let request = ViewRequest {
+        client_activity: Some(3),
+        window_ms: 15_000,
+        end_ms: Some(now_ms),
+        ..ViewRequest::default()
+    };
+    let expected = [Some(100_000), Some(20_000), Some(20_000)];
+    assert_eq!(
+        recorded.view_at(now_ms - 12_000, request).client_activity.charts[&subject],
+        expected
+    );
+
+    let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("a file");
+    let (_, present) = ClusterStateRecording::from_reader(&file[..]).expect("read").into_parts();
+    assert_eq!(present.timeline.charts().chart(&subject, now_ms, 15_000, 3), expected);
 }
 
 #[test]

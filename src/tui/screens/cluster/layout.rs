@@ -1,17 +1,19 @@
 //! The positions of the parts of the Cluster screen, which drawing and the mouse share.
 //!
 //! ```text
-//! (controllers) │ brokers │ (headings) │ topics and partitions │ (own clients) │ groups │ (errors) │ (scene) │ (legend)
+//! (controllers) │ brokers │ (headings) │ topics and partitions │ (scene) │ (legend) │ clients
 //! ```
 //! Invariants: a wider terminal never shows less. Errors take no row from partitions or groups, so
 //! no row moves when they appear.
 
+use super::client_rows;
 use crate::layout::ScreenLayout;
 use crate::list::{NameWidths, visible_rows};
 use crate::model::Model;
 use crate::pen::width;
 use kafkarium_view::{BrokerCard, BrokerId, BrokerState, ClusterView, PartitionRow};
-use ratatui::layout::Rect;
+use ratatui::layout::Constraint::{Fill, Length};
+use ratatui::layout::{Layout, Rect};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -27,8 +29,8 @@ const CARDS_FROM_ROWS: u16 = 33;
 /// parts.
 const SPACIOUS_FROM_ROWS: u16 = 24;
 
-/// Further groups leave this many of the free rows to errors and the legend.
-const ERROR_ROWS: u16 = 4;
+/// The clients keep a fifth of the body's rows, however many partitions there are.
+const CLIENT_ROWS_DIVISOR: u16 = 5;
 const LEGEND_ROWS_MAX: u16 = 2;
 
 /// A column of the table that can grow.
@@ -202,30 +204,20 @@ pub(super) struct ClusterLayout {
     pub widest_name: u16,
     /// How many rows the table can show without scrolling.
     pub table_capacity: u16,
-    /// The console's loads and consumers with their heading.
-    pub own_clients: Rect,
-    /// The groups with their heading.
-    pub groups: Rect,
-    /// The errors of clients, with a heading if there is more than one row.
-    pub errors: Rect,
+    /// The producers and groups with their title.
+    pub clients: Rect,
     /// The rows that no other part needs, if they are enough for the scene of the selected topic
     /// and its title.
     pub scene: Rect,
-    /// The last rows, if they are free. The legend uses as many of them as it needs.
+    /// The last free rows. The legend uses as many of them as it needs.
     pub legend: Rect,
     pub widths: ColumnWidths,
     pub columns: Vec<BrokerColumn>,
 }
 
-/// How many groups have a row, however many partitions there are.
-fn reserved_group_rows(frame: ScreenLayout) -> u16 {
-    (frame.body.height / 6).max(1)
-}
-
 impl ClusterLayout {
-    /// Divides the body of a frame from top to bottom. The lists below the table reserve a few rows
-    /// first, the table gets the others, and what it leaves goes to those lists, the scene and the
-    /// legend.
+    /// Divides the body of a frame from top to bottom. The clients reserve a few rows first, the
+    /// table gets the others, and what it leaves goes to the clients, the scene and the legend.
     pub(super) fn new(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterLayout {
         let body = frame.body;
         let is_dense = model.cluster.dense;
@@ -244,37 +236,25 @@ impl ClusterLayout {
         let is_tall = body.height >= CARDS_FROM_ROWS && !is_dense;
         let has_cards = is_tall && widths.broker >= CARD_CELLS;
         let gap = u16::from(body.height >= SPACIOUS_FROM_ROWS && !is_dense);
-        let part = |y: u16, height: u16| Rect {
-            y,
-            height: height.min(body.bottom().saturating_sub(y)),
-            ..body
-        };
+        let controller_rows = u16::from(!view.controllers.is_empty());
+        let broker_rows = if has_cards { 6 } else { 2 };
+        let [controllers, brokers, _, below_brokers] = body.layout(&Layout::vertical([
+            Length(controller_rows),
+            Length(broker_rows),
+            Length(gap),
+            Fill(1),
+        ]));
 
-        let controllers = part(body.y, u16::from(!view.controllers.is_empty()));
-        let brokers = part(controllers.bottom(), if has_cards { 6 } else { 2 });
-        let table_y = brokers.bottom() + gap;
-
-        let group_count =
-            view.group_summaries.as_ref().map_or(0, |groups| to_rows(groups.rows.len()));
-        let group_rows = if group_count == 0 && frame.is_lesson_view {
-            0
-        } else {
-            1 + group_count.min(reserved_group_rows(frame))
-        };
-
-        let own_count =
-            if frame.is_lesson_view || is_dense { 0 } else { to_rows(view.own_clients.len()) };
-        let own_reserved = own_count.min((reserved_group_rows(frame) / 2).max(1));
-        let own_rows = if own_count == 0 { 0 } else { 1 + own_reserved + gap };
-
-        // A lesson is about its partitions, so the other parts get only the rows that these leave.
+        // A lesson is about its partitions, so the clients get only the rows that these leave.
+        let client_count = to_rows(client_rows::count(view, frame)).min(body.height);
         let reserved = if is_dense || frame.is_lesson_view {
             0
         } else {
-            gap + own_rows + group_rows + if has_cards { 3 } else { 1 }
+            let rows = client_count.min(body.height / CLIENT_ROWS_DIVISOR).max(2);
+            gap + 1 + rows + gap
         };
 
-        let available = body.bottom().saturating_sub(table_y + reserved);
+        let available = below_brokers.height.saturating_sub(reserved);
         let name_rows = u16::from(widest_name > widths.name && available > 1);
         let table_capacity = available - name_rows;
         let footer_rows = if to_rows(view.rows.total) > table_capacity {
@@ -282,44 +262,51 @@ impl ClusterLayout {
         } else {
             name_rows
         };
-        let table = part(table_y, to_rows(view.rows.total).max(1).min(available - footer_rows));
-        let footer = part(table.bottom(), footer_rows);
+        let table_rows = to_rows(view.rows.total).max(1).min(available - footer_rows);
+        let [table, footer, below_table] = below_brokers.layout(&Layout::vertical([
+            Length(table_rows),
+            Length(footer_rows),
+            Fill(1),
+        ]));
 
-        // Further clients and groups get the rows that the table does not need.
-        let unused_rows = available - table.height - footer_rows;
-        let more_own = (own_count - own_reserved).min(unused_rows);
-        let more_groups = group_count
-            .saturating_sub(reserved_group_rows(frame))
-            .min((unused_rows - more_own).saturating_sub(ERROR_ROWS));
+        let legend_rows_max = if model.legend && !is_dense { LEGEND_ROWS_MAX } else { 0 };
+        let title_and_brokers = 1 + to_rows(view.brokers.len());
+        let scene_and_legend = title_and_brokers + legend_rows_max.min(1);
+        let has_scene = is_tall
+            && !frame.is_lesson_view
+            && below_table.height > scene_and_legend + client_count.max(1);
 
-        let own_clients = part(footer.bottom() + gap, own_rows.saturating_sub(gap) + more_own);
-        let groups = part(own_clients.y + own_rows + more_own, group_rows + more_groups);
-        let groups =
-            if groups.height < group_rows.min(2) { Rect { height: 0, ..groups } } else { groups };
-
-        let error_rows = if view.health.client_errors.is_empty() {
-            0
-        } else {
-            1 + to_rows(view.health.client_errors.len())
+        // The clients have a title, and if there is room a last row that stays free for errors.
+        let rows_above = if has_scene { scene_and_legend } else { gap };
+        let has_list =
+            !frame.is_lesson_view || client_count > 0 || !view.health.client_errors.is_empty();
+        let list_rows = match below_table.height.saturating_sub(rows_above) {
+            rows @ 2.. if has_list => rows.min(1 + client_count + 1),
+            _ => 0,
         };
-        let is_separated = groups.bottom() + gap + error_rows <= body.bottom();
-        let errors = part(groups.bottom() + if is_separated { gap } else { 0 }, error_rows);
-        let used_until = if errors.is_empty() { groups.bottom() } else { errors.bottom() };
+
+        // Their charts stand directly above the timeline, which the picture of a lesson lacks.
+        let (clients, free) = if frame.is_lesson_view {
+            let [_, clients, free] =
+                below_table.layout(&Layout::vertical([Length(gap), Length(list_rows), Fill(1)]));
+            (clients, free)
+        } else {
+            let [free, clients] =
+                below_table.layout(&Layout::vertical([Fill(1), Length(list_rows)]));
+            (clients, free)
+        };
 
         // The free rows go to the first row of the legend, the scene, the rest of the legend, and a
         // blank row above the scene, in this order.
-        let free_rows = body.bottom().saturating_sub(used_until);
-        let legend_rows_max = if model.legend && !is_dense { LEGEND_ROWS_MAX } else { 0 };
-        let title_and_brokers = 1 + to_rows(view.brokers.len());
-        let has_scene = is_tall
-            && !frame.is_lesson_view
-            && free_rows >= title_and_brokers + legend_rows_max.min(1);
-
+        let free_rows = free.height;
         let spare_rows = if has_scene { free_rows - title_and_brokers } else { free_rows };
         let legend_rows = legend_rows_max.min(spare_rows);
-        let legend = part(body.bottom() - legend_rows, legend_rows);
-        let scene_y = used_until + u16::from(spare_rows > legend_rows);
-        let scene = part(scene_y, if has_scene { legend.y - scene_y } else { 0 });
+        let [_, scene, legend] = free.layout(&Layout::vertical([
+            Length((spare_rows > legend_rows).into()),
+            Fill(1),
+            Length(legend_rows),
+        ]));
+        let scene = if has_scene { scene } else { Rect { height: 0, ..scene } };
 
         // The most important brokers get the columns, in the order of the view.
         shown.truncate(widths.broker_count.into());
@@ -336,14 +323,12 @@ impl ClusterLayout {
         ClusterLayout {
             controllers,
             brokers,
-            headings: table_y.saturating_sub(1),
+            headings: table.y.saturating_sub(1),
             table,
             footer,
             widest_name,
             table_capacity,
-            own_clients,
-            groups,
-            errors,
+            clients,
             scene,
             legend,
             widths,

@@ -1,12 +1,11 @@
 //! Connects the lists of the Cluster screen to the model: how a row of each is selected.
 
-use super::layout::current_layout;
+use super::layout::{ClusterLayout, current_layout};
 use super::state::ClientRow;
-use super::{ClusterPane, own_clients};
+use super::{ClusterPane, client_rows};
 use crate::list::ListSpec;
 use crate::model::Model;
 use kafkarium_view::{ClusterView, PartitionName, PartitionRow};
-use std::sync::Arc;
 
 pub(super) static PARTITIONS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.cluster.list),
@@ -16,31 +15,26 @@ pub(super) static PARTITIONS: ListSpec = ListSpec {
     },
 };
 
-pub(super) static OWN_CLIENTS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.cluster.own_clients),
+pub(super) static CLIENTS: ListSpec = ListSpec {
+    // Producers and groups each have an order of their own.
+    cursor: |model| match model.cluster.focused_client_row() {
+        Some(row) if row.is_producer() => Some(&mut model.cluster.producers),
+        _ => Some(&mut model.cluster.groups),
+    },
     select: |model, index| {
-        select_client_row(model, own_clients::rows(model, &model.view).into_iter().nth(index));
+        select_client_row(model, selectable_client_rows(model).into_iter().nth(index));
         Vec::new()
     },
 };
 
-pub(super) static GROUPS: ListSpec = ListSpec {
-    cursor: |model| Some(&mut model.cluster.groups),
-    select: |model, index| {
-        let group = model.view.group_summaries.as_ref().and_then(|groups| groups.rows.get(index));
-        select_client_row(model, group.map(|group| ClientRow::Group(Arc::clone(&group.row.name))));
-        Vec::new()
-    },
-};
-
-pub(super) static ERRORS: ListSpec = ListSpec {
-    cursor: |_| None,
-    select: |model, index| {
-        let error = model.view.health.client_errors.get(index);
-        select_client_row(model, error.map(|error| ClientRow::Error(error.key.clone())));
-        Vec::new()
-    },
-};
+/// The rows of clients that keys move through; none if their list has no room.
+pub(super) fn selectable_client_rows(model: &Model) -> Vec<ClientRow> {
+    let Some(frame) = model.displayed_layout() else { return Vec::new() };
+    if ClusterLayout::new(model, &model.view, frame).clients.is_empty() {
+        return Vec::new();
+    }
+    client_rows::items(model, &model.view, frame).iter().map(|item| item.row()).collect()
+}
 
 impl Model {
     /// Moves the window of partitions so that the selection is visible.
@@ -69,12 +63,12 @@ pub(super) fn partition_at_index(view: &ClusterView, index: usize) -> Option<Par
     row_at_index(view, index).map(|row| row.name.clone())
 }
 
-/// Selects a group or an error. Without one, the partitions get the keys.
+/// Selects a row of the clients. Without one, the partitions get the keys.
 pub(super) fn select_client_row(model: &mut Model, row: Option<ClientRow>) {
     model.cluster.focus_partitions();
     if row.is_some() {
-        let clients = own_clients::rows(model, &model.view);
-        model.cluster.own_clients.freeze_order(clients);
+        let rows = selectable_client_rows(model);
+        model.cluster.producers.freeze_order(rows);
         model.cluster.pane = ClusterPane::Clients;
         model.cluster.client_row = row;
         model.selection.is_displaced = false;

@@ -1,7 +1,8 @@
-//! The Cluster screen: brokers, topics, replica lag, groups and the errors of clients, and a first
-//! page for an empty cluster.
+//! The Cluster screen: brokers, topics, replica lag, producers and groups, and a first page
+//! for an empty cluster.
 
 pub(crate) mod client_commands;
+mod client_rows;
 mod clients;
 pub(crate) mod headline;
 mod help;
@@ -22,7 +23,7 @@ pub(crate) use layout::table_capacity;
 pub use state::ClusterPane;
 pub(crate) use state::{ClusterScreen, WINDOW_MS};
 
-pub(crate) use selection::{selected_partition, topic_of_client_row};
+pub(crate) use selection::{client_subject, selected_partition, topic_of_client_row};
 pub(crate) use update::{select_adjacent_event, select_partition, sort_by};
 
 use super::ScreenSpec;

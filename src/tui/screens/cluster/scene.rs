@@ -11,6 +11,7 @@ use crate::pen::Pen;
 use crate::scene::{Scene, SceneOptions};
 use crate::screen::Screen;
 use crate::widgets::panel::Panel;
+use crate::widgets::timeline::TimeAxis;
 use kafkarium_view::is_internal;
 use kafkarium_view::lesson_model::LessonFocus;
 use kafkarium_view::{ClusterView, PartitionName, SceneLayer, ViewRequest};
@@ -70,7 +71,7 @@ impl Model {
     }
 }
 
-/// Requests the data of the scene, or the groups and the data of the scene below them.
+/// Requests the data of the scene, or the clients and the data of the scene above them.
 pub(super) fn add_to_request(model: &Model, request: &mut ViewRequest) {
     if let Some(options) = model.scene_options() {
         options.add_to_request(request);
@@ -79,8 +80,9 @@ pub(super) fn add_to_request(model: &Model, request: &mut ViewRequest) {
 
     let Some(frame) = model.displayed_layout() else { return };
     request.group_summaries = Some(frame.body.height.into());
+    request.client_activity = Some(TimeAxis::new(frame.area, &model.view).width().into());
     if let Some(order) = &model.cluster.groups.order {
-        request.group_summary_order = super::clients::host_order(order);
+        request.group_summary_order = super::client_rows::host_order(order);
     }
 
     let has_room = !ClusterLayout::new(model, &model.view, frame).scene.is_empty();

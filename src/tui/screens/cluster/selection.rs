@@ -4,8 +4,9 @@
 //! which is not highlighted then.
 
 use super::client_commands::selected_client;
-use super::clients::groups as listed_groups;
-use super::layout::{ClusterLayout, current_layout};
+use super::client_rows::{self, groups as listed_groups};
+use super::layout::current_layout;
+use super::lists::selectable_client_rows;
 use super::own_clients;
 use super::state::ClientRow;
 use crate::list::scroll_offset_for;
@@ -17,7 +18,8 @@ use crate::screens::{groups, partition};
 use crate::selection::{SelectedItem, broker_item};
 use crate::update::changes;
 use crate::update::toasts::show_refusal;
-use kafkarium_view::{PartitionName, PartitionRow, TopicRowSummary};
+use kafkarium_view::{ExplanationSubject, PartitionName, PartitionRow, TopicRowSummary};
+use std::mem::discriminant;
 use std::sync::Arc;
 
 /// The index of the row of the selected partition, or else of its topic, if the view has one.
@@ -57,11 +59,28 @@ pub(crate) fn topic_of_client_row(model: &Model) -> Option<Arc<str>> {
         ClientRow::Load(_) => {
             return selected_client(model)?.topics.first().map(|topic| topic.as_str().into());
         }
+        ClientRow::Producer(id) => {
+            let mut producers = model.view.client_activity.producers.iter();
+            return producers.find(|one| one.client_id == *id)?.topics.first().cloned();
+        }
         ClientRow::Consumer(_) => selected_client(model)?.group.as_ref()?,
         ClientRow::Group(name) => name,
         ClientRow::Error(_) => return None,
     };
     listed_groups(&model.view).iter().find(|one| one.row.name == *group)?.topics.first().cloned()
+}
+
+/// What `w` explains for the highlighted client or group: the errors, if its row shows one.
+pub(crate) fn client_subject(model: &Model) -> Option<ExplanationSubject> {
+    let row = model.cluster.focused_client_row()?;
+    let items = client_rows::items(model, &model.view, model.displayed_layout()?);
+    let item = items.iter().find(|item| item.row() == *row);
+
+    Some(match (item.and_then(|item| item.errors(&model.view).next()), row) {
+        (Some(error), _) => ExplanationSubject::ClientError(error.key.clone()),
+        (None, ClientRow::Group(name)) => ExplanationSubject::Group(Arc::clone(name)),
+        (None, _) => ExplanationSubject::Headline,
+    })
 }
 
 /// The commands on the highlighted client or group, or else on the broker and the partition.
@@ -85,7 +104,7 @@ pub(super) fn delete_selected(model: &mut Model) -> Vec<Cmd> {
 /// Keeps the selection on a visible row, whatever has changed the rows or the room for them.
 pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
     if let Some(layout) = current_layout(model) {
-        resolve_client_row(model, &layout);
+        resolve_client_row(model);
 
         let index = highlighted_index(model).unwrap_or(model.cluster.list.index);
         let list = &mut model.cluster.list;
@@ -99,29 +118,33 @@ pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
             return vec![named("client", name)];
         }
         Some(ClientRow::Group(name)) => Some(named("group", name)),
-        Some(ClientRow::Error(_)) => None,
+        Some(ClientRow::Producer(_) | ClientRow::Error(_)) => None,
         None => model.cluster.list.current().map(|name| named("topic", &name.topic)),
     };
     row.into_iter().chain(broker_item(model)).collect()
 }
 
-/// Replaces a client, group or error that has disappeared by its neighbour. If its list is empty or
+/// Replaces a client, group or error that has disappeared by its neighbour. If the list is empty or
 /// has no room, the table gets the focus.
-fn resolve_client_row(model: &mut Model, layout: &ClusterLayout) {
+fn resolve_client_row(model: &mut Model) {
     let Some(selected) = model.cluster.focused_client_row() else { return };
-    // The view of another screen has no groups.
-    if model.view.group_summaries.is_none() && matches!(selected, ClientRow::Group(_)) {
+    // The view of another screen has only the built-in clients.
+    let is_built_in = matches!(selected, ClientRow::Load(_) | ClientRow::Consumer(_));
+    if model.view.group_summaries.is_none() && !is_built_in {
         return;
     }
 
-    let rows = super::clients::rows_beside(selected, layout, model);
+    let rows = selectable_client_rows(model);
     let neighbour = model.cluster.client_index.min(rows.len().saturating_sub(1));
     let index = rows.iter().position(|row| row == selected).unwrap_or(neighbour);
+
+    // On a row of another kind, the same key has another target: `K` on a group kills the broker.
+    model.selection.is_displaced |=
+        rows.get(index).map(discriminant) != Some(discriminant(selected));
     model.cluster.client_index = index;
     model.cluster.client_row = rows.into_iter().nth(index);
 
     if model.cluster.client_row.is_none() {
         model.cluster.focus_partitions();
-        model.selection.is_displaced = true;
     }
 }

@@ -1,9 +1,7 @@
 //! The state of the Cluster screen.
 
 use crate::list::{ListCursor, ListState};
-use kafkarium_view::{
-    BrokerId, ClientErrorKey, ExplanationSubject, OwnClient, PartitionName, PartitionRowOrder,
-};
+use kafkarium_view::{BrokerId, ClientErrorKey, OwnClient, PartitionName, PartitionRowOrder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -17,7 +15,7 @@ pub enum ClusterPane {
     #[default]
     Matrix,
     Timeline,
-    /// The console's own clients, groups, and the errors of clients.
+    /// Producers and consumer groups.
     Clients,
 }
 
@@ -26,9 +24,12 @@ pub enum ClusterPane {
 pub enum ClientRow {
     /// One of the console's loads, by its name.
     Load(Arc<str>),
+    /// Any other producer, by its client id.
+    Producer(Arc<str>),
     /// A group member that the console has started, by its client id.
     Consumer(Arc<str>),
     Group(Arc<str>),
+    /// An error of a client that has no row.
     Error(ClientErrorKey),
 }
 
@@ -38,12 +39,8 @@ impl ClientRow {
         if client.group.is_some() { ClientRow::Consumer(name) } else { ClientRow::Load(name) }
     }
 
-    pub(crate) fn explanation_subject(&self) -> ExplanationSubject {
-        match self {
-            ClientRow::Load(_) | ClientRow::Consumer(_) => ExplanationSubject::Headline,
-            ClientRow::Group(name) => ExplanationSubject::Group(Arc::clone(name)),
-            ClientRow::Error(key) => ExplanationSubject::ClientError(key.clone()),
-        }
+    pub(crate) fn is_producer(&self) -> bool {
+        matches!(self, ClientRow::Load(_) | ClientRow::Producer(_))
     }
 }
 
@@ -78,12 +75,12 @@ pub struct ClusterScreen {
     pub window_ms: u64,
     /// The pane that gets the keys.
     pub pane: ClusterPane,
-    /// The selected group or error.
+    /// The selected row among the clients.
     pub client_row: Option<ClientRow>,
-    /// Its last index in its list.
+    /// Its last index in that list.
     pub client_index: usize,
-    /// The order of the console's own clients.
-    pub own_clients: ListState<ClientRow>,
+    /// The order of the producers.
+    pub producers: ListState<ClientRow>,
     /// The order of the groups, which the host applies.
     pub groups: ListCursor,
     /// The brokers whose columns have room for a number, each with the last time at which it had a
@@ -112,7 +109,7 @@ impl Default for ClusterScreen {
             pane: ClusterPane::default(),
             client_row: None,
             client_index: 0,
-            own_clients: ListState::default(),
+            producers: ListState::default(),
             groups: ListCursor::default(),
             lagging_brokers: BTreeMap::new(),
             event: None,
@@ -121,7 +118,7 @@ impl Default for ClusterScreen {
 }
 
 impl ClusterScreen {
-    /// The selected group or error, while its pane gets the keys.
+    /// The selected row among the clients, while its pane gets the keys.
     pub(crate) fn focused_client_row(&self) -> Option<&ClientRow> {
         if self.pane == ClusterPane::Clients { self.client_row.as_ref() } else { None }
     }

@@ -4,9 +4,11 @@
 
 use super::ClusterPane;
 use super::client_commands::selected_client;
-use super::clients::{self, selectable_rows};
+use super::client_rows;
 use super::layout::{ClusterLayout, current_layout, table_capacity, topic_name_widths};
-use super::lists::{partition_at_index, row_at_index, select_client_row, select_row};
+use super::lists::{
+    partition_at_index, row_at_index, select_client_row, select_row, selectable_client_rows,
+};
 use super::partitions::brokers_with_lag;
 use super::scene;
 use super::selection::highlighted_index;
@@ -77,12 +79,9 @@ fn is_expanded_topic(row: &PartitionRow) -> bool {
     row.summary.as_ref().is_some_and(|summary| summary.is_expanded)
 }
 
-/// The visible groups and errors.
+/// The rows of the clients, unless the scene replaces them.
 fn client_rows(model: &Model) -> Vec<ClientRow> {
-    match current_layout(model) {
-        Some(layout) if !model.cluster.shows_scene => selectable_rows(&layout, model),
-        _ => Vec::new(),
-    }
+    if model.cluster.shows_scene { Vec::new() } else { selectable_client_rows(model) }
 }
 
 /// Moves among the rows below the partitions, into them, or out of them. Returns whether the move
@@ -146,7 +145,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
             return Vec::new();
         }
         Some(ClientRow::Load(_) | ClientRow::Consumer(_)) => return changes::open_actions(model),
-        Some(ClientRow::Error(_)) => return press_key(model, "w"),
+        Some(ClientRow::Producer(_) | ClientRow::Error(_)) => return press_key(model, "w"),
         None if model.cluster.pane == ClusterPane::Timeline
             || model.cluster.list.selected.is_none() =>
         {
@@ -395,7 +394,7 @@ fn deselect_internal_default(model: &mut Model) {
 fn select_first_sorted_group(model: &mut Model) {
     if std::mem::take(&mut model.cluster.groups.is_item_pending)
         && let Some(ClientRow::Group(name)) = &mut model.cluster.client_row
-        && let Some(first) = clients::groups(&model.view).first()
+        && let Some(first) = client_rows::groups(&model.view).first()
     {
         *name = Arc::clone(&first.row.name);
     }

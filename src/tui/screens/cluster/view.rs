@@ -1,4 +1,4 @@
-//! Draws the Cluster screen: brokers, partitions, groups, errors, the scene and the legend.
+//! Draws the Cluster screen: brokers, partitions, the scene, the legend and the clients.
 
 use super::client_commands::selected_client;
 use super::layout::ClusterLayout;
@@ -34,7 +34,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     controller_row::draw(pen, layout.controllers, view, model.marked_broker());
     draw_brokers(pen, &layout, &table, model, view);
     table.draw(pen);
-    clients::draw(pen, model, view, &layout);
+    clients::draw(pen, model, view, frame, layout.clients);
     let scene = scene::draw_below_table(pen, model, view, layout.scene);
     legend::draw(pen, view, &layout, &table, scene.as_ref());
 }

@@ -9,7 +9,7 @@ use super::{
 };
 use kafkarium_view::{
     FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupSort, GroupState, GroupSummaries, GroupSummary,
-    GroupSummaryOrder, GroupSummarySort, GroupsViewParameters, Measured,
+    GroupSummaryOrder, GroupSummarySort, GroupsViewParameters, Measured, MemberSummary,
 };
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,8 +17,6 @@ use std::sync::Arc;
 
 /// A group without members and commits is idle after this time, in milliseconds.
 const IDLE_MS: u64 = 600_000;
-/// The samples in the history of a row.
-const HISTORY_SAMPLES: usize = 12;
 /// A lag of this many records moves a row up even without a finding, if commits do not end it.
 const LARGE_LAG: u64 = 1_000;
 
@@ -75,7 +73,7 @@ impl ObservedGroups {
                 GroupSummarySort::WorstFirst => None,
                 GroupSummarySort::Name => Some(index as u64),
                 GroupSummarySort::Members => Some(known.snapshot.members.len() as u64),
-                GroupSummarySort::Lag => known.summary(0, now_ms, context).waiting().value(),
+                GroupSummarySort::Lag => known.summary(now_ms, context).waiting().value(),
                 GroupSummarySort::Age => known.oldest_record_age(now_ms).value(),
             };
             ranked.push((SummarySortKey { value, rank: known.summary_rank(index, now_ms) }, known));
@@ -88,8 +86,40 @@ impl ObservedGroups {
         }
         ranked.sort_by(|(one, _), (other, _)| one.compare(other, order));
 
-        let rows = ranked.iter().map(|(_, known)| known.summary(HISTORY_SAMPLES, now_ms, context));
+        let rows = ranked.iter().map(|(_, known)| known.summary(now_ms, context));
         GroupSummaries { rows: rows.collect(), total: self.known.len() }
+    }
+
+    /// The lag that the row of each group shows, if it is current. `is_polled`: a group's offsets
+    /// are unknown until they are requested.
+    pub(crate) fn current_lags(
+        &self,
+        now_ms: u64,
+        is_polled: bool,
+        context: &dyn ObservedGroupLookups,
+    ) -> Vec<(Arc<str>, u64)> {
+        let mut lags = Vec::new();
+        for (name, known) in &self.known {
+            if known.has_stale_offsets(now_ms) || (is_polled && known.measured_ms.is_none()) {
+                continue;
+            }
+            if let Measured::Current(lag) | Measured::AtLeast(lag @ 1..) =
+                known.summary(now_ms, context).waiting()
+            {
+                lags.push((Arc::clone(name), lag));
+            }
+        }
+        lags
+    }
+
+    /// The members of a group.
+    pub(crate) fn member_summaries(&self, group: &Arc<str>) -> impl Iterator<Item = MemberSummary> {
+        let members = self.known.get(group).into_iter().flat_map(|known| &known.snapshot.members);
+        members.map(|member| MemberSummary {
+            client_id: Arc::clone(&member.client_id),
+            group: Arc::clone(group),
+            partitions: member.owns.len(),
+        })
     }
 
     /// All groups in the order of a request.
@@ -169,15 +199,10 @@ impl ObservedGroups {
 }
 
 impl ObservedGroup {
-    /// Its row on the first screen, with this many samples of its lag.
-    fn summary(
-        &self,
-        samples: usize,
-        now_ms: u64,
-        context: &dyn ObservedGroupLookups,
-    ) -> GroupSummary {
+    /// Its row on the first screen.
+    fn summary(&self, now_ms: u64, context: &dyn ObservedGroupLookups) -> GroupSummary {
         GroupSummary {
-            row: self.row(&self.snapshot.group, samples, context),
+            row: self.row(&self.snapshot.group, 0, context),
             topics: self.topics(),
             age_ms: self.oldest_record_age(now_ms),
             trend: self.trend(now_ms),
