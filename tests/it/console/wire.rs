@@ -2,6 +2,7 @@
 //! killed broker, and rewinding.
 
 use crate::support::console::assert_shows;
+use crate::support::console::simulated::SimConsoles;
 use crate::support::console::{style_grid, theme};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
@@ -124,6 +125,31 @@ fn messages_in_flight() {
         let screen = fixture.snapshot(theme(ThemeName::Dark), columns, rows, &[]);
         insta::assert_snapshot!(format!("wire_{columns}x{rows}"), screen);
     }
+}
+
+#[test]
+fn the_producer_keeps_its_lifeline_and_clients_share_one_only_without_room() {
+    let mut fixture = WireFixture { stage: InteractiveSim::new(SimRun::interactive(7, 3), 7) };
+    fixture.execute("demo");
+    fixture.advance(5_000);
+
+    for (columns, rows, names) in [
+        (70, 24, &["▸ clients"][..]),
+        (80, 24, &["▸ demo ", "▸ others"]),
+        (160, 45, &["▸ demo ", "demo-reader", "orders-app-1", "orders-app-2"]),
+    ] {
+        let screen = fixture.snapshot(theme(ThemeName::Dark), columns, rows, &[]);
+        let header = screen.lines().find(|row| row.contains("● broker 2")).expect("lifelines");
+        assert_shows(header, names);
+    }
+}
+
+#[test]
+fn a_silent_controller_leaves_its_lifeline_to_the_producer() {
+    let mut sim = SimConsoles::with_controllers(3, 3);
+    sim.keys("3");
+    let screens = sim.screens();
+    assert_eq!(screens.matches("▸ orders ").count(), 2, "{screens}");
 }
 
 #[test]

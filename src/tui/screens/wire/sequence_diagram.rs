@@ -13,6 +13,7 @@ use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
+use crate::scene::is_audit_reader;
 use crate::screen::Screen;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::mark;
@@ -29,12 +30,33 @@ use std::sync::Arc;
 const TIME_CELLS: u16 = 8;
 /// The least cells of a lifeline.
 const LANE_CELLS: u16 = 13;
-/// The most lifelines.
-const LANES_MAX: usize = 6;
 /// A silence that has a row, in microseconds.
 const SILENCE_US: u64 = 250_000;
-/// The lifeline of all clients without their own.
-const OTHERS: &str = "others";
+
+/// The order in which clients get a lifeline of their own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum ClientPriority {
+    /// A producer, whose writes cause most other messages.
+    Producer,
+    /// A consumer or an admin client.
+    Other,
+    /// The reader that only checks the records of a built-in load.
+    AuditReader,
+}
+
+fn client_priority(
+    client: &CapturedMessageEndpoint,
+    messages: &[NetworkMessageRow],
+) -> ClientPriority {
+    let mut writes = messages.iter().filter(|message| message.api == "Produce");
+    if writes.any(|message| message.from == *client || message.to == *client) {
+        ClientPriority::Producer
+    } else if matches!(client, CapturedMessageEndpoint::Client(id) if is_audit_reader(id)) {
+        ClientPriority::AuditReader
+    } else {
+        ClientPriority::Other
+    }
+}
 
 /// A row of the diagram.
 enum SequenceDiagramRow<'a> {
@@ -47,6 +69,8 @@ enum SequenceDiagramRow<'a> {
 /// The lifelines, left to right.
 struct SequenceLifelines {
     ends: Vec<CapturedMessageEndpoint>,
+    /// The index of the lifeline of all clients without their own.
+    shared: Option<usize>,
     first_x: u16,
     step: u16,
     /// What converts the host's time to wall time, with the present of both. A simulated cluster
@@ -55,11 +79,12 @@ struct SequenceLifelines {
 }
 
 impl SequenceLifelines {
-    /// Chooses the brokers and clients with the most messages, as many as fit. The clients keep at
-    /// least one lifeline, and those without their own share one.
+    /// Chooses as many brokers and clients as fit, by [`ClientPriority`] and then by the number of
+    /// their messages. The clients keep at least one lifeline, and those without their own share
+    /// one.
     fn new(view: &ClusterView, messages: &[NetworkMessageRow], area: Rect) -> SequenceLifelines {
         let available = area.width.saturating_sub(TIME_CELLS + 2);
-        let most = usize::from(available / LANE_CELLS).clamp(2, LANES_MAX);
+        let most = usize::from(available / LANE_CELLS).max(2);
 
         // Clients that were silent for long have no lifeline.
         let newest = messages.last().map_or(0, |message| message.id);
@@ -76,20 +101,42 @@ impl SequenceLifelines {
                 clients.push(end.clone());
             }
         }
-        clients.sort_by_key(|end| (Reverse(uses(end)), end.clone()));
+        clients.sort_by_cached_key(|end| {
+            (client_priority(end, messages), Reverse(uses(end)), end.clone())
+        });
         let mut brokers: Vec<CapturedMessageEndpoint> =
             view.nodes().map(|card| CapturedMessageEndpoint::Broker(card.id)).collect();
         brokers.sort_by_key(|end| (Reverse(uses(end)), end.clone()));
 
         brokers.truncate(most - usize::from(!clients.is_empty()));
+
+        // A running controller without messages leaves its lifeline to the first client.
+        let is_silent_controller = |end: &CapturedMessageEndpoint| {
+            let mut running = view.controllers.iter().filter(|card| !card.state.is_dead());
+            running.any(|card| *end == CapturedMessageEndpoint::Broker(card.id)) && uses(end) == 0
+        };
+        let has_one_client_lane = brokers.len() + 1 == most;
+        if has_one_client_lane
+            && clients.len() > 1
+            && let Some(index) = brokers.iter().rposition(is_silent_controller)
+        {
+            brokers.remove(index);
+        }
+
         let client_lanes = most - brokers.len();
+        let mut shared = None;
         if clients.len() > client_lanes {
-            clients.truncate(client_lanes.saturating_sub(1));
-            clients.push(CapturedMessageEndpoint::Client(OTHERS.into()));
+            clients.truncate(client_lanes - 1);
+            shared = Some(clients.len());
         }
 
         clients.sort();
         brokers.sort();
+        if shared.is_some() {
+            let name = if clients.is_empty() { "clients" } else { "others" };
+            clients.push(CapturedMessageEndpoint::Client(name.into()));
+        }
+
         let ends: Vec<CapturedMessageEndpoint> = clients.into_iter().chain(brokers).collect();
         let step = available / u16::try_from(ends.len().max(1)).unwrap_or(1);
         let wall_clock = view
@@ -97,7 +144,13 @@ impl SequenceLifelines {
             .world
             .is_none()
             .then(|| (Arc::clone(&view.wall_clock), (view.at_ms, view.wall_ms)));
-        SequenceLifelines { ends, first_x: area.x + TIME_CELLS + step / 2, step, wall_clock }
+        SequenceLifelines {
+            ends,
+            shared,
+            first_x: area.x + TIME_CELLS + step / 2,
+            step,
+            wall_clock,
+        }
     }
 
     /// `29.084`: seconds of the minute, since rows are close together.
@@ -115,11 +168,11 @@ impl SequenceLifelines {
 
     /// The column of an end's lifeline, if it has one.
     fn column_of(&self, end: &CapturedMessageEndpoint) -> Option<u16> {
-        let others = CapturedMessageEndpoint::Client(OTHERS.into());
-        let is_client = matches!(end, CapturedMessageEndpoint::Client(_));
-        let index = self.ends.iter().position(|lane| lane == end);
-        let index =
-            index.or_else(|| self.ends.iter().position(|lane| is_client && *lane == others))?;
+        let own = self.ends.iter().position(|lane| lane == end);
+        let index = match end {
+            CapturedMessageEndpoint::Client(_) => own.or(self.shared)?,
+            CapturedMessageEndpoint::Broker(_) => own?,
+        };
         Some(self.first_x + self.step * u16::try_from(index).unwrap_or(0))
     }
 }
@@ -325,7 +378,11 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
         let Some(x) = lifelines.column_of(end) else { continue };
         let (text, role) = match end {
             CapturedMessageEndpoint::Client(name) => {
-                (format!("▸ {}", short_client_id(name)), ColorRole::Client)
+                // A narrow lane loses the symbol before a part of the name.
+                let name = short_client_id(name);
+                let marked = format!("▸ {name}");
+                let fits = width(&marked) < lifelines.step;
+                (if fits { marked } else { name.to_owned() }, ColorRole::Client)
             }
             CapturedMessageEndpoint::Broker(id) => {
                 let is_dead = is_broker_dead(view, *id);
