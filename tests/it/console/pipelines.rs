@@ -2,8 +2,12 @@
 
 use crate::support::console::FakeConsole;
 use crate::support::console::assert_shows;
+use crate::support::console::dark;
 use crate::support::console::fake::Scenario;
+use crate::support::console::simulated::SimulatedConsole;
 use kafkarium_command::Reply;
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
@@ -130,4 +134,45 @@ fn a_small_terminal_shows_the_flow_from_top_to_bottom() {
     );
     let text = console.text();
     assert!(text.contains("enrich") && text.contains("LAG"), "{text}");
+}
+
+#[test]
+fn a_consumer_is_listed_under_each_of_its_topics() {
+    let mut console = pipelines_console(80, 24);
+    console.keys("jjjj");
+    assert_eq!(selected_name(&console), "orders");
+
+    // The second row of `enrich` has the numbers of `orders`, and keys continue from it.
+    for keys in ["j", "jk", "hl"] {
+        console.keys(keys);
+        let text = console.text();
+        let row = text.lines().find(|row| row.starts_with('▍')).expect("a selection");
+        assert_shows(row, &["enrich", "8,980"]);
+    }
+
+    console.keys("s");
+    assert_shows(&console.text(), &["reads customers", "reads orders"]);
+}
+
+#[test]
+fn an_empty_graph_names_a_load_that_cannot_write() {
+    for (fault, sentence) in [
+        (
+            "fail Produce NOT_ENOUGH_REPLICAS --count 1000",
+            "Client shop got NOT_ENOUGH_REPLICAS on orders-0.",
+        ),
+        ("link cut clients 1", "The load shop tries to write to orders."),
+    ] {
+        let stage = InteractiveSim::new(SimRun::interactive(7, 1), 7);
+        let mut console = SimulatedConsole::on(stage, dark(), 80, 24);
+        console.execute("topic create orders --partitions 1");
+        console.advance(500);
+        console.keys("8");
+        assert_shows(&console.text(), &["No client has written"]);
+
+        console.execute(fault);
+        console.execute("produce orders --rate 20/s --name shop");
+        console.advance(4_000);
+        assert_shows(&console.text(), &["No write or read has succeeded", sentence]);
+    }
 }

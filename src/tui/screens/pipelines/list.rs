@@ -6,11 +6,13 @@
 //!     ≡ orders               620/s              6 partitions
 //!       ƒ billing            410/s  1,980 wait  2 members
 //! ```
-//! Invariants: each item has one row, under the first one that it gets records from. Sorted
-//! rows have the same values, and no indentation.
+//! Invariants: a topic has one row, under its first producer. An application has a row under each
+//! topic that leads to it, and its outputs follow the first of them. Sorted rows have the same
+//! values, and no indentation.
 
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::records::sampled_application;
+use super::state::PipelineRowKey;
 use super::{PipelinesScreen, SelectablePipelineNode, details, records};
 use crate::layout::ScreenLayout;
 use crate::list::{Cell, Column, List, ListFocus, ListSpec};
@@ -31,9 +33,9 @@ pub(super) static NODES: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.pipelines.list),
     select: |model, index| {
         let Some(pipelines) = model.view.pipelines.as_deref() else { return Vec::new() };
-        let nodes = listed_nodes(&model.pipelines, pipelines);
-        model.pipelines.chosen = nodes.get(index).cloned();
-        model.pipelines.list.freeze_order(nodes);
+        let rows = listed_rows(&model.pipelines, pipelines);
+        model.pipelines.choose_row(rows.get(index));
+        model.pipelines.list.freeze_order(rows);
         Vec::new()
     },
 };
@@ -41,9 +43,7 @@ pub(super) static NODES: ListSpec = ListSpec {
 /// A row of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PipelineTreeRow {
-    pub node: SelectablePipelineNode,
-    /// The item from which it gets its records here.
-    pub from: Option<SelectablePipelineNode>,
+    pub key: PipelineRowKey,
     /// How many items are above it on the path.
     depth: u16,
 }
@@ -86,21 +86,21 @@ pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
         plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
     begins.sort_by_key(|slot| (slot.column, slot.row));
 
-    // The search is depth-first, and an item is listed where it is first reached.
+    // The search is depth-first, and continues from an item only where it is first reached.
     let mut rows: Vec<PipelineTreeRow> = Vec::new();
+    let mut reached = BTreeSet::new();
     for node in begins.into_iter().filter_map(|slot| slot.node.clone()) {
-        let mut open = vec![PipelineTreeRow { node, from: None, depth: 0 }];
+        let mut open = vec![PipelineTreeRow { key: PipelineRowKey { node, from: None }, depth: 0 }];
         while let Some(row) = open.pop() {
-            if rows.iter().any(|known| known.node == row.node) {
-                continue;
+            if reached.insert(row.key.node.clone()) {
+                for node in neighbours(plan, &row.key.node, true).into_iter().rev() {
+                    let key = PipelineRowKey { node, from: Some(row.key.node.clone()) };
+                    open.push(PipelineTreeRow { key, depth: row.depth + 1 });
+                }
+                rows.push(row);
+            } else if matches!(row.key.from, Some(SelectablePipelineNode::Topic(_))) {
+                rows.push(row);
             }
-            let next = neighbours(plan, &row.node, true).into_iter().rev();
-            open.extend(next.map(|node| PipelineTreeRow {
-                node,
-                from: Some(row.node.clone()),
-                depth: row.depth + 1,
-            }));
-            rows.push(row);
         }
     }
     rows
@@ -133,12 +133,19 @@ fn row_summary<'a>(
     pipelines: &'a PipelineGraph,
     row: &PipelineTreeRow,
 ) -> (Vec<&'a PipelineEdge>, String) {
-    let short = details::node_summary(pipelines, &row.node);
-    if let Some(from) = &row.from {
-        return (Vec::from_iter(edge_between(pipelines, from, &row.node)), short);
+    let short = details::node_summary(pipelines, &row.key.node);
+    if let Some(from) = &row.key.from {
+        // In a sorted list, no topic stands above the rows of its consumers.
+        let note = match from {
+            SelectablePipelineNode::Topic(topic) if row.depth == 0 => format!("reads {topic}"),
+            _ => short,
+        };
+        return (Vec::from_iter(edge_between(pipelines, from, &row.key.node)), note);
     }
 
-    let SelectablePipelineNode::Application(name) = &row.node else { return (Vec::new(), short) };
+    let SelectablePipelineNode::Application(name) = &row.key.node else {
+        return (Vec::new(), short);
+    };
     let writes: Vec<&PipelineEdge> = pipelines
         .application(name)
         .into_iter()
@@ -154,9 +161,9 @@ fn row_summary<'a>(
 fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
     vec![
         Column::name("NAME", |row: &PipelineTreeRow| {
-            let (glyph, role) = details::node_glyph(pipelines, &row.node);
+            let (glyph, role) = details::node_glyph(pipelines, &row.key.node);
             let indented = format!("{}{glyph}", " ".repeat(row.depth.min(DEPTH_MAX).into()));
-            Cell::new(row.node.name().to_string(), ColorRole::Text).with_glyph(indented, role)
+            Cell::new(row.key.node.name().to_string(), ColorRole::Text).with_glyph(indented, role)
         })
         .preferring(50)
         .sortable(),
@@ -201,15 +208,15 @@ fn node_list<'a>(
             row.depth = 0;
         }
     }
-    List::new(columns(pipelines), rows).sorted_unless_frozen(&screen.list, |row| row.node.clone())
+    List::new(columns(pipelines), rows).sorted_unless_frozen(&screen.list, |row| row.key.clone())
 }
 
-/// The items in the order of their rows.
-pub(super) fn listed_nodes(
+/// The rows in their present order.
+pub(super) fn listed_rows(
     screen: &PipelinesScreen,
     pipelines: &PipelineGraph,
-) -> Vec<SelectablePipelineNode> {
-    node_list(screen, pipelines, &PipelineGraphLayout::new(pipelines)).keys(|row| row.node.clone())
+) -> Vec<PipelineRowKey> {
+    node_list(screen, pipelines, &PipelineGraphLayout::new(pipelines)).keys(|row| row.key.clone())
 }
 
 /// Draws the list, and the details of the selected item.
@@ -223,8 +230,8 @@ pub(super) fn draw_list_and_details(
     let Some(pipelines) = view.pipelines.as_deref() else { return };
     let plan = PipelineGraphLayout::new(pipelines);
     let list = node_list(&model.pipelines, pipelines, &plan);
-    let index =
-        list.keys(|row| row.node.clone()).iter().position(|node| node == selected).unwrap_or(0);
+    let rows = list.keys(|row| row.key.clone());
+    let index = model.pipelines.row_index(&rows, selected).unwrap_or(0);
 
     let omitted = if plan.omitted > 0 {
         format!("{} quieter ones are left out", plan.omitted)

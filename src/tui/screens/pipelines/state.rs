@@ -22,6 +22,15 @@ impl SelectablePipelineNode {
     }
 }
 
+/// Identifies a row of the list, where an application has one for each topic that it reads.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PipelineRowKey {
+    /// The item of the row.
+    pub node: SelectablePipelineNode,
+    /// The item from which it gets its records in this row.
+    pub from: Option<SelectablePipelineNode>,
+}
+
 /// The state of the Pipelines screen: the selected node, the search, and the records of an
 /// application.
 #[derive(Debug, Clone, Default)]
@@ -32,7 +41,7 @@ pub struct PipelinesScreen {
     pub is_choice_unchecked: bool,
     /// The position in the list, and its order; without one it is a tree. Its filter is a search:
     /// it selects the first match, and hides nothing.
-    pub list: ListState<SelectablePipelineNode>,
+    pub list: ListState<PipelineRowKey>,
     /// The order of the traffic below the graph.
     pub traffic: ListCursor,
     /// The search that has chosen the selection.
@@ -84,6 +93,24 @@ impl PipelineSamplePaneState {
 }
 
 impl PipelinesScreen {
+    /// Selects a row of the list, and so its item.
+    pub(super) fn choose_row(&mut self, row: Option<&PipelineRowKey>) {
+        self.chosen = row.map(|row| row.node.clone());
+        self.list.selected = row.cloned();
+    }
+
+    /// The index of the row that stands for an item: the one that the user has selected, or else
+    /// its first.
+    pub(super) fn row_index(
+        &self,
+        rows: &[PipelineRowKey],
+        node: &SelectablePipelineNode,
+    ) -> Option<usize> {
+        let selected = self.list.selected.as_ref().filter(|row| row.node == *node);
+        let index = rows.iter().position(|row| Some(row) == selected);
+        index.or_else(|| rows.iter().position(|row| row.node == *node))
+    }
+
     /// The selected item: that of the user if it exists, else the bottleneck, else the first
     /// application.
     pub fn selected_node(&self, pipelines: &PipelineGraph) -> Option<SelectablePipelineNode> {

@@ -4,7 +4,11 @@
 
 use super::canvas::PipelineNodeGrid;
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
-use super::{PipelineSamplePaneState, PipelineSampleRequest, SelectablePipelineNode, list, view};
+use super::state::PipelineRowKey;
+use super::{
+    PipelineSamplePaneState, PipelineSampleRequest, PipelinesScreen, SelectablePipelineNode, list,
+    view,
+};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::layout::ScreenLayout;
 use crate::list::input::move_in_focused;
@@ -18,6 +22,7 @@ use crate::search::matches_search;
 use crate::selection::SelectedItem;
 use crate::update::toasts::{dismiss_notices, show_toast};
 use kafkarium_command::{Command, Reply};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Whether a sorted list is shown in place of the tree.
@@ -48,29 +53,29 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         return move_in_focused(model, to);
     }
 
-    let next = if is_list {
-        list_node_after_move(&plan, &selected, to)
-    } else {
-        node_after_move(&plan, &selected, to)
-    };
-    if let Some(next) = next {
+    if is_list {
+        if let Some(row) = row_after_move(&model.pipelines, &plan, &selected, to) {
+            model.pipelines.choose_row(Some(&row));
+        }
+    } else if let Some(next) = node_after_move(&plan, &selected, to) {
         model.pipelines.chosen = Some(next);
     }
     Vec::new()
 }
 
-/// The item before or after the selected one in the list, where data flows from top to bottom.
-fn list_node_after_move(
+/// The row of the item before or after the selected one in the flow of data.
+fn row_after_move(
+    screen: &PipelinesScreen,
     plan: &PipelineGraphLayout,
     selected: &SelectablePipelineNode,
     to: SelectionMove,
-) -> Option<SelectablePipelineNode> {
-    let rows = list::build_rows(plan);
-    let at = rows.iter().position(|row| row.node == *selected)?;
+) -> Option<PipelineRowKey> {
+    let rows = Vec::from_iter(list::build_rows(plan).into_iter().map(|row| row.key));
     if to == SelectionMove::Left {
-        return rows[at].from.clone();
+        let from = rows[screen.row_index(&rows, selected)?].from.clone()?;
+        return rows.into_iter().find(|row| row.node == from);
     }
-    rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone())
+    rows.into_iter().find(|row| row.from.as_ref() == Some(selected))
 }
 
 /// The target of a move in the graph: the nearest connected node, or another of the same column.
@@ -271,8 +276,11 @@ pub(super) fn matching_nodes(model: &Model) -> Vec<SelectablePipelineNode> {
         return Vec::new();
     }
 
-    let nodes = list::listed_nodes(&model.pipelines, pipelines).into_iter();
-    nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
+    let mut seen = BTreeSet::new();
+    let nodes = list::listed_rows(&model.pipelines, pipelines).into_iter().map(|row| row.node);
+    nodes
+        .filter(|node| matches_search(filter, &[node.name()]) && seen.insert(node.clone()))
+        .collect()
 }
 
 /// A click selects; a double click opens.
@@ -307,15 +315,18 @@ pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
 
     // The user has sorted the list before selecting a row.
     if std::mem::take(&mut screen.list.is_item_pending) {
-        screen.chosen = list::listed_nodes(screen, pipelines).into_iter().next();
+        let rows = list::listed_rows(screen, pipelines);
+        screen.choose_row(rows.first());
     }
 
-    if screen.chosen.is_some() && !screen.is_choice_unchecked {
-        let nodes = list::listed_nodes(screen, pipelines);
-        if let Some(index) = nodes.iter().position(|node| Some(node) == screen.chosen.as_ref()) {
+    if let Some(chosen) = &screen.chosen
+        && !screen.is_choice_unchecked
+    {
+        let rows = list::listed_rows(screen, pipelines);
+        if let Some(index) = screen.row_index(&rows, chosen) {
             screen.list.index = index;
         } else if screen.selected_node(pipelines) != screen.chosen {
-            screen.chosen = nodes.get(screen.list.index).or(nodes.last()).cloned();
+            screen.choose_row(rows.get(screen.list.index).or(rows.last()));
         }
     }
 

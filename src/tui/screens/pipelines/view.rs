@@ -21,7 +21,7 @@ use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, inside};
 use crate::widgets::{mark, sparkline};
 use kafkarium_view::AttachedClusterDataKind;
-use kafkarium_view::{ClusterView, PipelineGraph};
+use kafkarium_view::{ClusterView, PipelineGraph, short_client_id};
 use ratatui::layout::Rect;
 use std::borrow::Cow;
 
@@ -233,22 +233,37 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let theme = pen.theme;
     let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
     let is_refused = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);
-    let lines = match (view.host.attached.is_some(), view.host.can.demo) {
-        (true, _) if view.host.attached.as_ref().is_some_and(|attached| attached.is_loading) => {
-            ["Requesting the groups…", ""]
-        }
-        (true, _) if is_refused => ["The cluster does not show its groups to this user.", ""],
-        (true, _) => {
+    let attempt = describe_attempt(view);
+    let lines = match (&view.host.attached, &attempt) {
+        (Some(attached), _) if attached.is_loading => ["Requesting the groups…", ""],
+        (Some(_), _) if is_refused => ["The cluster does not show its groups to this user.", ""],
+        (Some(_), _) => {
             ["No group reads anything here now.", "Kafka reports no producers to other clients."]
         }
-        (false, true) => [
+        (None, Some(attempt)) => ["No write or read has succeeded in the last minute.", attempt],
+        (None, None) => [
             "No client has written or read in the last minute.",
-            ":demo starts a load and a group that reads it.",
+            if view.host.can.demo { ":demo starts a load and a group that reads it." } else { "" },
         ],
-        (false, false) => ["No client has written or read in the last minute.", ""],
     };
 
     for (line, y) in lines.into_iter().zip(body.y + body.height / 3..) {
         pen.draw_styled_centered(body, y, &[styled(line, theme.fg(ColorRole::Dim))]);
     }
+}
+
+/// A sentence on a client that tries without success: its error, or else a load that waits.
+fn describe_attempt(view: &ClusterView) -> Option<String> {
+    if let Some(error) = view.health.client_errors.iter().find(|error| !error.has_recovered) {
+        let client = short_client_id(&error.key.client);
+        return Some(format!(
+            "Client {client} got {} on {}.",
+            error.key.kind.name(),
+            error.location()
+        ));
+    }
+
+    let load =
+        view.own_clients.iter().find(|client| client.group.is_none() && !client.is_paused)?;
+    Some(format!("The load {} tries to write to {}.", load.name, load.topics.join(", ")))
 }
