@@ -46,6 +46,7 @@ impl ClusterView {
     pub fn conceal_causes(&mut self, explain: Option<&ExplanationSubject>) {
         self.faults = Vec::new();
         self.link = None;
+        self.link_traffic = super::LinkTrafficTable::default();
         for card in self.brokers.iter_mut().chain(&mut self.controllers) {
             card.faults.clear();
         }

@@ -1,9 +1,10 @@
-//! The details of a link on the Faults screen.
+//! The details of a link, and the traffic of all links, on the Faults screen.
 //!
 //! Not here: the list of active faults, which every screen needs ([`super::ActiveFault`]).
 
 use super::BrokerId;
-use kafkarium_faults::LinkFaults;
+use kafkarium_faults::{Link, LinkFaults};
+use std::collections::BTreeMap;
 
 /// One direction of a link.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,8 +19,6 @@ pub struct NetworkLinkView {
     pub since_ms: Option<u64>,
     /// Messages that were lost on it since then.
     pub lost: u64,
-    /// Its traffic; `None` if the host does not count it.
-    pub traffic: Option<LinkTraffic>,
     /// The receiver replicates a partition that the sender leads: records pass here.
     pub carries_records: bool,
     /// The sender replicates a partition that the receiver leads: fetch requests pass here.
@@ -41,4 +40,38 @@ pub struct LinkTraffic {
     pub bytes: u64,
     /// The period that they were counted over, up to now.
     pub over_ms: u64,
+}
+
+impl LinkTraffic {
+    /// A second without a message.
+    const IDLE: LinkTraffic = LinkTraffic { messages: Some(0), bytes: 0, over_ms: 1_000 };
+
+    /// The mean rate of bytes over the period.
+    pub fn bytes_per_s(self) -> u64 {
+        self.bytes * 1_000 / self.over_ms.max(1)
+    }
+
+    /// The mean rate of messages over the period, if they are counted.
+    pub fn messages_per_s(self) -> Option<u64> {
+        Some(self.messages? * 1_000 / self.over_ms.max(1))
+    }
+}
+
+/// The traffic of all links. By default none is known.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct LinkTrafficTable {
+    /// What the host has counted, by sender and receiver.
+    pub counted: BTreeMap<Link, LinkTraffic>,
+    /// Whether the host has counted every message, so that all other links are idle.
+    pub is_complete: bool,
+}
+
+impl LinkTrafficTable {
+    /// The traffic of a link; `None` if it is not known.
+    pub fn get(&self, link: Link) -> Option<LinkTraffic> {
+        match self.counted.get(&link) {
+            Some(traffic) => Some(*traffic),
+            None => self.is_complete.then_some(LinkTraffic::IDLE),
+        }
+    }
 }

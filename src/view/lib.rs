@@ -70,7 +70,7 @@ pub use client_errors::{
 pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, format_time_range};
 pub use diagnosis::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 pub use encodings::{FieldEncoding, TopicEncodings, TopicEncodingsRequest};
-pub use faults::{LinkTraffic, NetworkLinkView};
+pub use faults::{LinkTraffic, LinkTrafficTable, NetworkLinkView};
 pub use forecast::{
     CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome, format_partition_names,
     partitions_with_verb,
@@ -202,7 +202,7 @@ pub struct ViewRequest {
     pub partition_detail: Option<PartitionDetailRequest>,
     /// Include the data of the scene for this partition.
     pub scene: Option<PartitionName>,
-    /// Include the details of a link, by its sender and receiver.
+    /// Include the details of a link, by its sender and receiver, and the traffic of all links.
     pub link: Option<(BrokerId, BrokerId)>,
     /// The zone in which times are shown.
     pub time_zone: LocalTimeZone,
@@ -323,6 +323,8 @@ pub struct ClusterView {
     pub scene: Option<SceneTopicView>,
     /// The link requested in [`ViewRequest::link`].
     pub link: Option<Box<NetworkLinkView>>,
+    /// The traffic of all links, if one was requested.
+    pub link_traffic: LinkTrafficTable,
 }
 
 /// What a host is and what it can do. The console does not offer anything else.

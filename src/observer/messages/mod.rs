@@ -21,10 +21,10 @@ use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use kafkarium_view::CAPTURED_MESSAGES_MAX;
 use kafkarium_view::{
-    CapturedMessageEndpoint, LinkTraffic, NetworkMessageRow, NetworkMessageState,
+    CapturedMessageEndpoint, LinkTraffic, LinkTrafficTable, NetworkMessageRow, NetworkMessageState,
     NetworkMessagesRequest, NetworkMessagesView,
 };
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 use summary::NetworkMessageSummary;
 
@@ -331,9 +331,9 @@ impl MessageCaptureRing {
         self.message_by_id(id).is_some_and(matches_term)
     }
 
-    /// What was sent from one end to another (a broker, or the clients) in the last second and
-    /// neither lost nor held, as far as the ring goes back.
-    pub fn link_traffic(&self, (from, to): Link, now: Instant) -> LinkTraffic {
+    /// What was sent over each link in the last second and neither lost nor held, as far as the
+    /// ring goes back.
+    pub fn link_traffic(&self, now: Instant) -> LinkTrafficTable {
         // A full ring may have evicted messages of that second, so the window starts at its oldest
         // message.
         let second_ago = Instant(now.0.saturating_sub(Instant::from_millis(1_000).0));
@@ -345,24 +345,23 @@ impl MessageCaptureRing {
         let over_ms =
             u64::try_from(now.duration_since(window_start).as_millis()).unwrap_or(u64::MAX);
 
-        let is = |end: &CapturedMessageEndpoint, broker: BrokerId| match end {
-            CapturedMessageEndpoint::Broker(id) => *id == broker,
-            CapturedMessageEndpoint::Client(_) => broker == CLIENTS,
+        let link_end = |end: &CapturedMessageEndpoint| match end {
+            CapturedMessageEndpoint::Broker(id) => *id,
+            CapturedMessageEndpoint::Client(_) => CLIENTS,
         };
-        let mut traffic = LinkTraffic { over_ms, ..LinkTraffic::default() };
-        let mut messages = 0;
+        let mut counted: BTreeMap<Link, LinkTraffic> = BTreeMap::new();
         for entry in self.entries.iter().rev().take_while(|entry| entry.sent >= second_ago) {
-            let passes = !matches!(
-                entry.state,
-                NetworkMessageState::Dropped(..) | NetworkMessageState::Held
-            );
-            if passes && is(&entry.from, from) && is(&entry.to, to) {
-                messages += 1;
-                traffic.bytes += entry.summary().size;
+            if matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held) {
+                continue;
             }
+
+            let link = (link_end(&entry.from), link_end(&entry.to));
+            let traffic =
+                counted.entry(link).or_insert(LinkTraffic { messages: None, bytes: 0, over_ms });
+            *traffic.messages.get_or_insert(0) += 1;
+            traffic.bytes += entry.summary().size;
         }
-        traffic.messages = Some(messages);
-        traffic
+        LinkTrafficTable { counted, is_complete: window_start == second_ago }
     }
 
     /// The id that the next message gets.

@@ -1,10 +1,9 @@
-//! The details of a link: its faults, its traffic, and what uses it.
+//! The faults of a link and what uses it, and the traffic of all links.
 
 use super::Observer;
-use super::broker::ObservedBroker;
 use kafkarium_faults::{CLIENTS, FaultKind, Link, LinkFaults};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{LinkTraffic, NetworkLinkView};
+use kafkarium_view::{LinkTraffic, LinkTrafficTable, NetworkLinkView};
 
 pub(super) fn link_view(observer: &Observer, link: Link) -> NetworkLinkView {
     let (from, to) = link;
@@ -28,7 +27,6 @@ pub(super) fn link_view(observer: &Observer, link: Link) -> NetworkLinkView {
         held: report.map_or(0, |report| report.held),
         since_ms: active.map(|fault| fault.since_ms).min(),
         lost: report.map_or(0, |report| report.lost),
-        traffic: link_traffic(observer, link),
         carries_records: follows(to, from),
         carries_fetches: follows(from, to),
         from_controller: observer.controller.active() == Some(from),
@@ -37,16 +35,26 @@ pub(super) fn link_view(observer: &Observer, link: Link) -> NetworkLinkView {
     }
 }
 
-/// The traffic of a link, if its host counts it. The bytes of clients come from the brokers.
-fn link_traffic(observer: &Observer, link: Link) -> Option<LinkTraffic> {
-    let rates = |id: BrokerId| observer.brokers.get(id).map(ObservedBroker::byte_rates);
-    let of_clients = match link {
-        (CLIENTS, broker) => rates(broker).map(|rates| rates.in_per_s),
-        (broker, CLIENTS) => rates(broker).map(|rates| rates.out_per_s),
-        _ => None,
-    };
-    match of_clients {
-        Some(bytes) => Some(LinkTraffic { messages: None, bytes, over_ms: 1_000 }),
-        None => observer.faults.counted_traffic(link),
+/// The traffic of the links that the host counts. The bytes of clients come from the brokers.
+pub(super) fn link_traffic(observer: &Observer) -> LinkTrafficTable {
+    let mut table = LinkTrafficTable::default();
+    if observer.host.is_attached() {
+        return table;
     }
+
+    for &link in observer.faults.links().keys() {
+        if let Some(traffic) = observer.faults.counted_traffic(link) {
+            table.counted.insert(link, traffic);
+        }
+    }
+    // A host that counts messages reports a link from its first message on.
+    table.is_complete = !table.counted.is_empty();
+
+    let in_one_second = |bytes| LinkTraffic { messages: None, bytes, over_ms: 1_000 };
+    for broker in observer.brokers.iter() {
+        let rates = broker.byte_rates();
+        table.counted.insert((CLIENTS, broker.id), in_one_second(rates.in_per_s));
+        table.counted.insert((broker.id, CLIENTS), in_one_second(rates.out_per_s));
+    }
+    table
 }

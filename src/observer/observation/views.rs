@@ -5,7 +5,7 @@ use super::clients::ClientReader;
 use super::diagnosis::{ClusterDiagnosisReport, Diagnoser};
 use super::explain::Explainer;
 use super::health::HealthReader;
-use super::links::link_view;
+use super::links::{link_traffic, link_view};
 use super::partitions::detail_view::PartitionDetailReader;
 use super::report::ReportReader;
 use super::{Observer, topics};
@@ -110,6 +110,7 @@ impl Observer {
                 .as_ref()
                 .and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name)),
             link: request.link.map(|link| Box::new(link_view(self, link))),
+            link_traffic: request.link.map(|_| link_traffic(self)).unwrap_or_default(),
             brokers,
             controllers: self.controller_cards(),
         }

@@ -2,7 +2,8 @@
 //! both ways, and none.
 
 use crate::support::console::assert_shows;
-use crate::support::console::{FakeConsole, dark, faults_console};
+use crate::support::console::simulated::SimConsoles;
+use crate::support::console::{FakeConsole, dark, faults_console, patch_view};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::{Cmd, Msg};
 
@@ -24,6 +25,76 @@ fn a_one_way_cut_is_shown_in_that_direction_only() {
     };
     assert!(row("broker 1").contains("cut"), "{text}");
     assert!(!row("broker 5").contains("cut"), "the way back works\n{text}");
+}
+
+/// The cells in the first row of a sender.
+fn cells_of<'a>(screen: &'a str, sender: &str) -> Vec<&'a str> {
+    let row = screen.lines().find(|row| row.trim_start().starts_with(sender) && row.contains('│'));
+    let row = row.unwrap_or_else(|| panic!("{sender} has no row\n{screen}"));
+    row.split('│').skip(1).map(|cell| cell.trim_matches([' ', '▍'])).collect()
+}
+
+#[test]
+fn a_cell_has_the_fault_of_its_link_or_else_its_traffic() {
+    let mut console = faults_console(dark(), 80, 24, "");
+    let expected = |rate| ["", "✕ down", rate, rate, "✕ cut", rate];
+    assert_eq!(cells_of(&console.text(), "broker 1"), expected("48 kB/s"));
+
+    console.keys("h");
+    assert_eq!(cells_of(&console.text(), "broker 1"), expected("48 kB/s"), "no link is selected");
+
+    patch_view(&mut console, |view| view.link_traffic.counted.clear());
+    assert_eq!(cells_of(&console.text(), "broker 1"), expected("0 B/s"));
+
+    patch_view(&mut console, |view| view.link_traffic.is_complete = false);
+    assert_eq!(cells_of(&console.text(), "broker 1"), expected("–"));
+}
+
+/// The style of the first place where a text stands.
+fn style_of(console: &FakeConsole, text: &str) -> ratatui::style::Style {
+    let screen = console.text();
+    let mut rows = screen.lines().zip(0..);
+    let found = rows.find_map(|(row, y)| Some((row.split_once(text)?.0, y)));
+    let (before, y) = found.unwrap_or_else(|| panic!("{text} is missing\n{screen}"));
+    let x = u16::try_from(before.chars().count()).expect("a column");
+    console.buffer()[(x, y)].style()
+}
+
+#[test]
+fn the_controls_of_a_dead_link_are_dim() {
+    for (columns, rows, control) in
+        [(80, 24, "deliver"), (160, 45, "deliver"), (160, 45, "no limit")]
+    {
+        let mut console = faults_console(dark(), columns, rows, "");
+        let dim = style_of(&console, "hold");
+        assert_shows(&console.text(), &["Link 1 → 2", "2 is down."]);
+        assert_eq!(style_of(&console, control), dim, "{control}");
+
+        console.keys("l");
+        assert_ne!(style_of(&console, control), dim, "{control}");
+    }
+}
+
+#[test]
+fn a_dedicated_controller_has_its_name_and_no_link_to_clients() {
+    let mut sim = SimConsoles::with_controllers(3, 1);
+    sim.keys("7jjj");
+    let screens = sim.screens();
+    assert_shows(
+        &screens,
+        &["│ ctrl 101", "│ controller 101", "Link controller 101 → 2", "Controller 101 ─"],
+    );
+    assert!(!screens.to_lowercase().contains("broker 101"), "{screens}");
+    assert_eq!(cells_of(&screens, "controller 101")[3..], ["", ""]);
+
+    let replication = &cells_of(&screens, "broker 1")[1..3];
+    assert!(replication.iter().all(|cell| cell.ends_with(" kB/s")), "{screens}");
+}
+
+#[test]
+fn the_title_counts_the_ends_that_do_not_fit() {
+    assert_shows(&faults_console(dark(), 60, 24, "").text(), &["→ 1 more"]);
+    assert_shows(&faults_console(dark(), 60, 24, "llll").text(), &["← 1 more", "│▍48 kB/s"]);
 }
 
 #[test]

@@ -719,8 +719,10 @@ impl ConsoleBackend for InteractiveSim {
             }
         }
 
-        if let (Some(link), Some(ring)) = (&mut view.link, &self.timeline.world().wire) {
-            link.traffic = Some(ring.link_traffic(link.ends, self.timeline.now()));
+        if view.link.is_some()
+            && let Some(ring) = &self.timeline.world().wire
+        {
+            view.link_traffic = ring.link_traffic(self.timeline.now());
         }
         if let Some(topic) = &mut view.scene {
             scene_values::add_scene_values(topic, self.timeline.world());

@@ -1,15 +1,14 @@
 //! The positions of the panels of the Faults screen. Drawing and clicks share them.
 
 use crate::layout::{ScreenLayout, WidthBreakpoint};
-use crate::widgets::panel::inside;
 use kafkarium_view::ClusterView;
-use ratatui::layout::{Margin, Rect};
+use ratatui::layout::Rect;
 
 /// The rows that the panel of a link needs, with its title and a blank row.
 const LINK_ROWS: u16 = 8;
 
-/// The rows that the panel of a link needs with blank rows between its parts.
-const LINK_ROWS_SPACIOUS: u16 = 11;
+/// The title of the matrix and the headings of its columns.
+const MATRIX_HEADING_ROWS: u16 = 2;
 
 /// The rows of a broker's actions, with their title and a blank row.
 const BROKER_ROWS: u16 = 10;
@@ -17,7 +16,7 @@ const BROKER_ROWS: u16 = 10;
 /// The areas of the panels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FaultsLayout {
-    /// The matrix, with a title if the panels are side by side.
+    /// The matrix, with its title.
     pub links: Rect,
     /// The selected link; without rows if there is no room.
     pub link: Rect,
@@ -43,7 +42,8 @@ impl FaultsLayout {
 
     /// From top to bottom: a matrix of `ends` rows, the link, the broker and the active faults.
     fn one_column(body: Rect, ends: u16) -> FaultsLayout {
-        let links = Rect { height: (ends + 1).min(body.height.saturating_sub(9).max(3)), ..body };
+        let rows_max = body.height.saturating_sub(9).max(MATRIX_HEADING_ROWS + 2);
+        let links = Rect { height: (MATRIX_HEADING_ROWS + ends).min(rows_max), ..body };
         let link = Rect {
             y: links.bottom(),
             height: 2.min(body.bottom().saturating_sub(links.bottom())),
@@ -62,18 +62,9 @@ impl FaultsLayout {
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
 
-        // Rows of height three, two or one: the highest that leave room for the link.
-        let tall = |rows: u16, room: u16| {
-            (ends * rows + 3 + room <= body.height).then_some(ends * rows + 3)
-        };
-        let height = tall(3, LINK_ROWS_SPACIOUS)
-            .or(tall(2, LINK_ROWS_SPACIOUS))
-            .or(tall(2, LINK_ROWS))
-            .or(tall(1, LINK_ROWS));
-        let links = Rect {
-            height: height.unwrap_or(body.height.saturating_sub(LINK_ROWS).max(6)).min(body.height),
-            ..left
-        };
+        // A blank row follows the matrix if there is room.
+        let rows_max = body.height.saturating_sub(LINK_ROWS).max(6).min(body.height);
+        let links = Rect { height: (MATRIX_HEADING_ROWS + ends + 1).min(rows_max), ..left };
         let link = Rect { y: links.bottom(), height: body.height - links.height, ..left };
 
         let upper = (BROKER_ROWS + u16::from(body.height > BROKER_ROWS + 10))
@@ -81,12 +72,5 @@ impl FaultsLayout {
         let broker = Rect { height: upper, ..side };
         let active = Rect { y: broker.bottom(), height: side.height - upper, ..side };
         FaultsLayout { links, link, broker, active, is_wide: true }
-    }
-
-    /// The area of the matrix.
-    pub(super) fn matrix(self) -> Rect {
-        let area =
-            if self.is_wide { inside(self.links) } else { self.links.inner(Margin::new(1, 0)) };
-        Rect { height: area.height.saturating_sub(self.is_wide.into()), ..area }
     }
 }

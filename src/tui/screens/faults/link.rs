@@ -1,19 +1,19 @@
 //! The details of the selected link: its faults and its traffic.
 //!
 //! Invariants: each fault has a position on a scale, with its value beside it. A value that is not
-//! counted is `–`.
+//! counted is `–`. The controls are dim while an end is down, because they have no effect then.
 
 use super::FaultsPane;
 use super::layout::FaultsLayout;
-use super::matrix::{endpoint_name, is_down, selected_endpoints};
+use super::matrix::{dead_end, endpoint_name, is_down, is_link, selected_endpoints};
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::{format_bytes, format_duration, pluralize};
+use crate::numbers::{UNKNOWN, format_bytes, format_duration, pluralize};
 use crate::pen::{Pen, StyledText, styled, width};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
-use kafkarium_command::values::{ByteRate, ByteSize, format_duration_arg};
-use kafkarium_faults::{CLIENTS, FaultKind, LinkFaults};
+use kafkarium_command::values::{ByteRate, ByteSize, format_duration_arg, format_link_end};
+use kafkarium_faults::{CLIENTS, FaultKind, Link, LinkFaults};
 use kafkarium_view::{BrokerId, ClusterView, NetworkLinkView};
 use ratatui::layout::Rect;
 
@@ -32,34 +32,34 @@ pub(super) fn draw_link_panel(
     view: &ClusterView,
     panels: FaultsLayout,
 ) {
-    let Some((from, to)) = selected_endpoints(model) else { return };
-    let shown = view.link.as_deref().filter(|link| link.ends == (from, to));
-    let name = if from == to {
-        format!("{} with itself", endpoint_name(from, true))
-    } else {
-        format!("Link {} → {}", endpoint_name(from, false), endpoint_name(to, false))
-    };
-    let is_editable = from != to && view.host.can.faults && model.faults.pane == FaultsPane::Links;
-    let area = Panel::new(name)
+    let Some(ends) = selected_endpoints(model) else { return };
+    let exists = is_link(view, ends);
+    let is_editable = exists && view.host.can.faults && model.faults.pane == FaultsPane::Links;
+    let area = Panel::new(link_title(view, ends))
         .with_keys(is_editable.then_some((glyphs::ENTER, "edit")))
         .draw(pen, panels.link);
-    match shown {
-        Some(link) if !panels.is_wide => draw_summary(pen, link, area),
-        Some(link) => draw_fault_sliders(pen, view, link, area),
-        None => draw_placeholder(pen, from == to, area),
-    }
+
+    let (text, role) = match view.link.as_deref().filter(|link| link.ends == ends) {
+        _ if ends.0 == ends.1 => ("No link: choose another column with h and l.", ColorRole::Dim),
+        _ if !exists => ("No link: a dedicated controller has no clients.", ColorRole::Dim),
+        Some(link) if panels.is_wide => return draw_fault_sliders(pen, view, link, area),
+        Some(link) => return draw_summary(pen, view, link, area),
+        None => ("Not known.", ColorRole::Lag),
+    };
+    pen.draw_text(area.x, area.y, area.width, text, pen.theme.fg(role));
 }
 
-fn draw_placeholder(pen: &mut Pen<'_>, is_itself: bool, area: Rect) {
-    let text =
-        if is_itself { "No link: choose another column with h and l." } else { "Not known." };
-    pen.draw_text(
-        area.x,
-        area.y,
-        area.width,
-        text,
-        pen.theme.fg(if is_itself { ColorRole::Dim } else { ColorRole::Lag }),
-    );
+/// `Link 1 → 2`, `Link 1 → controller 101`.
+pub(super) fn link_title(view: &ClusterView, (from, to): Link) -> String {
+    if from == to {
+        return format!("{} with itself", endpoint_name(view, from));
+    }
+
+    let name = |end| match view.node_name(end) {
+        node if node.is_dedicated_controller => node.to_string(),
+        _ => format_link_end(end),
+    };
+    format!("Link {} → {}", name(from), name(to))
 }
 
 /// A fault of a link that has a quantity.
@@ -119,15 +119,16 @@ fn log_scale_position(value: u64, most: u64) -> u64 {
     if value == 0 { 0 } else { (bits(value) * 1_000 / bits(most).max(1)).clamp(30, 1_000) }
 }
 
-/// The states of the traffic: the present one is highlighted.
+/// The states of the traffic: the present one is highlighted, unless an end is down.
 fn traffic_state_badges(
     pen: &Pen<'_>,
-    faults: LinkFaults,
-    held: usize,
+    link: &NetworkLinkView,
+    is_dead: bool,
 ) -> Vec<StyledText<'static>> {
+    let NetworkLinkView { faults, held, .. } = *link;
     let theme = pen.theme;
     let chip = |text: String, lit: bool, role: ColorRole| {
-        if lit {
+        if lit && !is_dead {
             styled(format!(" {text} "), theme.badge_style(role))
         } else {
             styled(format!(" {text} "), theme.fg(ColorRole::Dim))
@@ -145,18 +146,25 @@ fn traffic_state_badges(
 }
 
 /// The faults and the traffic in one line.
-fn draw_summary(pen: &mut Pen<'_>, link: &NetworkLinkView, area: Rect) {
+fn draw_summary(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
     let theme = pen.theme;
-    let mut pieces = traffic_state_badges(pen, link.faults, link.held);
+    let dim = theme.fg(ColorRole::Dim);
+    let down = dead_end(view, link.ends);
+
+    let mut pieces = traffic_state_badges(pen, link, down.is_some());
+    let fault_style = if down.is_some() { dim } else { theme.bold(ColorRole::Lag) };
     for FaultSlider { label, value, is_set, .. } in fault_sliders(link.faults) {
         if is_set {
-            pieces.push(styled(
-                format!("  {} {value}", label.to_lowercase()),
-                theme.bold(ColorRole::Lag),
-            ));
+            pieces.push(styled(format!("  {} {value}", label.to_lowercase()), fault_style));
         }
     }
-    pieces.push(styled(format!("  {}", format_traffic(link)), theme.fg(ColorRole::Dim)));
+
+    pieces.push(match down {
+        Some(end) => {
+            styled(format!("  {:#} is down.", view.node_name(end)), theme.fg(ColorRole::Text))
+        }
+        None => styled(format!("  {}", format_traffic(view, link.ends)), dim),
+    });
     pen.draw_styled(area.x, area.y, area.width, &pieces);
 }
 
@@ -164,13 +172,14 @@ fn draw_summary(pen: &mut Pen<'_>, link: &NetworkLinkView, area: Rect) {
 /// area also shows both directions beside the sliders.
 fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
     let theme = *pen.theme;
+    let is_dead = dead_end(view, link.ends).is_some();
     let is_spacious = area.height >= 9;
     let mut y = area.y;
     let x = area.x + LABEL_CELLS;
 
     pen.draw_text(area.x, y, LABEL_CELLS, "Traffic", theme.fg(ColorRole::Dim));
-    let mut pieces = traffic_state_badges(pen, link.faults, link.held);
-    if link.faults.is_blocked() {
+    let mut pieces = traffic_state_badges(pen, link, is_dead);
+    if link.faults.is_blocked() && !is_dead {
         let back = view.faults.iter().any(|fault| {
             let kinds = [FaultKind::LinkCut, FaultKind::LinkHold];
             fault.links.contains(&(link.ends.1, link.ends.0)) && kinds.contains(&fault.kind)
@@ -202,18 +211,16 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
         }
         pen.draw_text(area.x, y, LABEL_CELLS, label, theme.fg(ColorRole::Dim));
 
-        let style = theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Line });
-        pen.draw_repeated_glyph(x, y, bar, "─", style);
+        let (scale_role, knob_role) = match (is_dead, is_set) {
+            (true, _) => (ColorRole::Line, ColorRole::Dim),
+            (false, true) => (ColorRole::Lag, ColorRole::Lag),
+            (false, false) => (ColorRole::Line, ColorRole::Text),
+        };
         let knob = u16::try_from(u64::from(bar - 1) * position / 1_000).unwrap_or(0);
-        pen.draw_text(
-            x + knob,
-            y,
-            1,
-            glyphs::ALIVE,
-            theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Text }),
-        );
+        pen.draw_repeated_glyph(x, y, bar, "─", theme.fg(scale_role));
+        pen.draw_text(x + knob, y, 1, glyphs::ALIVE, theme.fg(knob_role));
 
-        let style = theme.bold(if is_set { ColorRole::Lag } else { ColorRole::Text });
+        let style = if is_dead { theme.fg(knob_role) } else { theme.bold(knob_role) };
         pen.draw_text(x + bar + 2, y, VALUE_CELLS, &value, style);
         y += 1;
     }
@@ -250,8 +257,8 @@ fn draw_traffic_directions(
     };
 
     let is_dead = |end: BrokerId| is_down(view, end);
-    let name = endpoint_name(from, false);
-    let other = endpoint_name(to, false);
+    let name = format_link_end(from);
+    let other = format_link_end(to);
     let cells = width(&name).max(width(&other)) + 2;
     for (end, text, x) in [(from, &name, area.x), (to, &other, area.right().saturating_sub(cells))]
     {
@@ -286,27 +293,20 @@ fn draw_arrow(pen: &mut Pen<'_>, line: Rect, label: &str, is_stopped: bool, is_f
 }
 
 /// `12 messages and 3.4 kB a second`.
-fn format_traffic(link: &NetworkLinkView) -> String {
-    match link.traffic {
-        None => "–".to_owned(),
-        Some(traffic) => {
-            let sum = |number: u64| number * 1_000 / traffic.over_ms.max(1);
-            let size = format!("{} a second", format_bytes(sum(traffic.bytes)));
-            match traffic.messages {
-                Some(messages) => format!("{} and {size}", pluralize(sum(messages), "message")),
-                None => size,
-            }
-        }
+fn format_traffic(view: &ClusterView, link: Link) -> String {
+    let Some(traffic) = view.link_traffic.get(link) else { return UNKNOWN.to_owned() };
+    let size = format!("{} a second", format_bytes(traffic.bytes_per_s()));
+    match traffic.messages_per_s() {
+        Some(messages) => format!("{} and {size}", pluralize(messages, "message")),
+        None => size,
     }
 }
 
 /// What passes now, and what was lost.
 fn describe_traffic(view: &ClusterView, link: &NetworkLinkView) -> String {
-    let (from, to) = link.ends;
-    let down = [from, to].into_iter().find(|end| is_down(view, *end));
-    let now = match down {
+    let now = match dead_end(view, link.ends) {
         Some(end) => format!("Nothing passes: {} is down.", view.node_name(end)),
-        None => format!("Passes now: {}.", format_traffic(link)),
+        None => format!("Passes now: {}.", format_traffic(view, link.ends)),
     };
     let lost = match (link.lost, link.since_ms) {
         (0, _) => String::new(),

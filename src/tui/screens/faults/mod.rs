@@ -22,9 +22,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     tab: key_binding("7", "links and faults", update::open),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
-    request: |model, want| {
-        want.link = matrix::selected_endpoints(model).filter(|(from, to)| from != to)
-    },
+    request: |model, want| want.link = matrix::selected_endpoints(model),
     on_cluster_change: |model| model.faults = FaultsScreen::default(),
     actions: update::actions,
     on_move: update::on_move,

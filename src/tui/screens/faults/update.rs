@@ -5,7 +5,8 @@
 
 use super::FaultsPane;
 use super::layout::FaultsLayout;
-use super::matrix::{LinkMatrixLayout, link_endpoints, selected_endpoints};
+use super::link::link_title;
+use super::matrix::{LinkMatrixLayout, is_link, link_endpoints, selected_endpoints};
 use super::side_panel::{broker_fault, fault_list};
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -68,9 +69,10 @@ fn selected_broker(model: &Model) -> Option<BrokerCard> {
     if model.view.host.can.faults { changes::selected_broker(model) } else { None }
 }
 
-/// The selected link, if its ends differ.
+/// The selected link, if its ends can exchange messages.
 pub(super) fn selected_link(model: &Model) -> Option<(BrokerId, BrokerId)> {
-    selected_endpoints(model).filter(|(from, to)| from != to && model.view.host.can.faults)
+    selected_endpoints(model)
+        .filter(|link| is_link(&model.view, *link) && model.view.host.can.faults)
 }
 
 /// Cuts the link from its sender to its receiver. The key consumes on other screens, so its first
@@ -143,6 +145,7 @@ pub(super) fn toggle_disk_full(model: &mut Model) -> Vec<Cmd> {
 
 fn link_actions(model: &Model) -> Option<Actions> {
     let (from, to) = selected_link(model)?;
+    let title = link_title(&model.view, (from, to));
     let from = format_link_end(from);
     let to = format_link_end(to);
     let way = format!("{from} to {to}");
@@ -163,7 +166,7 @@ fn link_actions(model: &Model) -> Option<Actions> {
         MenuItem::command('r', "release", "delivers what is held", format!("link release {way}")),
         MenuItem::command('e', "heal", "both ways", format!("link heal {both}")),
     ];
-    Some(Actions { title: format!("Link {from} → {to}"), items })
+    Some(Actions { title, items })
 }
 
 /// The commands on the selected broker's process, disk and clock; `None` if faults are not
@@ -201,7 +204,7 @@ fn broker_actions(model: &Model) -> Option<Actions> {
         MenuItem::command('T', "clock ahead", "+5 s", format!("clock skew {id} +5s")),
         MenuItem::command('B', "clock behind", "-5 s", format!("clock skew {id} -5s")),
     ]);
-    Some(Actions { title: format!("Broker {id}"), items })
+    Some(Actions { title: format!("{:#}", model.view.node_name(id)), items })
 }
 
 fn fault_actions(model: &Model) -> Option<Actions> {
@@ -303,7 +306,7 @@ pub(super) fn on_click(
     }
 
     let link =
-        LinkMatrixLayout::new(model, &model.view, panels.matrix()).link_at(click.at.0, click.at.1);
+        LinkMatrixLayout::new(model, &model.view, panels.links).link_at(click.at.0, click.at.1);
     let Some((from, to)) = link else { return Some(Vec::new()) };
     if link == selected_endpoints(model) {
         return Some(Vec::new());

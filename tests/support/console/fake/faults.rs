@@ -6,7 +6,7 @@ use kafkarium_base::time::Instant;
 use kafkarium_faults::{
     BrokerExit, CLIENTS, Fault, FaultId, FaultSet, LinkFaultTable, LinkFaults, fault_edits,
 };
-use kafkarium_view::{ActiveFault, BrokerId, LinkTraffic, NetworkLinkView};
+use kafkarium_view::{ActiveFault, BrokerId, LinkTraffic, LinkTrafficTable, NetworkLinkView};
 use std::time::Duration;
 
 /// The faults of links.
@@ -58,15 +58,18 @@ pub(crate) fn link_view(ends: (BrokerId, BrokerId)) -> NetworkLinkView {
         held: 0,
         since_ms: faults.is_cut.then_some(NOW_MS - 8_400),
         lost: if faults.is_cut { 1_204 } else { 0 },
-        traffic: (ends.0.0 != 2).then_some(LinkTraffic {
-            messages: Some(31),
-            bytes: 48_200,
-            over_ms: 1_000,
-        }),
         carries_records: is_between_brokers,
         carries_fetches: is_between_brokers,
         from_controller: ends.0.0 == 1,
         to_controller: ends.1.0 == 1,
         lag_time_max_ms: 30_000,
     }
+}
+
+/// The same traffic on all links between the running brokers and the clients.
+pub(crate) fn link_traffic() -> LinkTrafficTable {
+    let ends = [BrokerId(1), BrokerId(3), BrokerId(4), BrokerId(5), CLIENTS];
+    let traffic = LinkTraffic { messages: Some(31), bytes: 48_200, over_ms: 1_000 };
+    let counted = ends.into_iter().flat_map(|from| ends.map(|to| ((from, to), traffic))).collect();
+    LinkTrafficTable { counted, is_complete: true }
 }

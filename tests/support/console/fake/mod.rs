@@ -650,6 +650,7 @@ impl ConsoleBackend for FakeCluster {
             pipelines: request.pipelines.map(|_| Box::new(pipelines::view())),
             partition_detail: detail.and_then(|request| xray::view(request, self.scenario)),
             link: request.link.filter(|_| self.link_faults).map(faults::link_view).map(Box::new),
+            link_traffic: request.link.map(|_| faults::link_traffic()).unwrap_or_default(),
             groups: request.groups.as_ref().map(|request| self.groups(request)),
             topics: request.topics.as_ref().map(|request| topics::view(request, self.scenario)),
             group_summaries: request.group_summaries.map(|count| self.group_summaries(count)),
