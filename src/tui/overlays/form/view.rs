@@ -2,7 +2,8 @@
 //! its buttons.
 //!
 //! Invariants: the buttons and the field with the focus are always visible, and rows that do not
-//! fit are counted. The fields keep their place while the rows below them change.
+//! fit are counted. The fields keep their place while the rows below them change; only the
+//! suggestions of a field move the later ones down by a row.
 
 use super::field::FieldValue;
 use super::{Form, Validation};
@@ -59,20 +60,25 @@ impl Form {
 
         let buttons_y = inside.bottom() - 1;
         let focus_row = shown.iter().position(|index| *index == self.focus).unwrap_or(0);
-        let visible = visible_rows(0, focus_row, usize::from(inside.height - 1), shown.len());
-        for (index, y) in shown[visible.clone()].iter().zip(inside.y..) {
-            self.draw_field(pen, *index, Rect { y, height: 1, ..inside }, label_cells);
+        let suggestions = self.other_suggestions();
+        let has_suggestions = !suggestions.is_empty() && inside.height > 2;
+        let field_rows = inside.height - 1 - u16::from(has_suggestions);
+        let visible = visible_rows(0, focus_row, usize::from(field_rows), shown.len());
+
+        let mut row = Rect { height: 1, ..inside };
+        for index in &shown[visible.clone()] {
+            self.draw_field(pen, *index, row, label_cells);
+            row.y += 1;
+
+            if has_suggestions && *index == self.focus {
+                let width = row.width.saturating_sub(label_cells);
+                draw_suggestions(pen, &suggestions, Rect { x: row.x + label_cells, width, ..row });
+                row.y += 1;
+            }
         }
 
-        let y = inside.y + visible.len() as u16;
-        if y < buttons_y {
-            let x = inside.x + label_cells;
-            self.draw_suggestions(
-                pen,
-                Rect { x, y, width: inside.right().saturating_sub(x), height: 1 },
-            );
-        }
-        let text_rows = y + 1..buttons_y;
+        // Without suggestions, their row is a blank one below the fields.
+        let text_rows = row.y + u16::from(!has_suggestions)..buttons_y;
         for (line, y) in lines.iter().zip(text_rows.clone()) {
             pen.draw_styled(inside.x, y, inside.width, line);
         }
@@ -240,46 +246,44 @@ impl Form {
         end
     }
 
-    /// Draws the suggestions from the one after the present value on, as many as fit.
-    fn draw_suggestions(&self, pen: &mut Pen<'_>, row: Rect) {
-        /// The most that are compared to shorten their names, and the cells that count the others.
-        const SHOWN_MAX: usize = 8;
-        const COUNT_CELLS: u16 = 9;
-
+    /// The suggestions without the present value, from the one after it on.
+    fn other_suggestions(&self) -> Vec<String> {
         let mut all = self.suggestions();
         if let Some(present) = all.iter().position(|one| one == self.fields[self.focus].raw_value())
         {
             all.rotate_left(present + 1);
             all.pop();
         }
+        all
+    }
+}
 
-        let cells = row.width.saturating_sub(COUNT_CELLS);
-        let names = all.iter().take(SHOWN_MAX).map(|name| Cow::from(name.as_str())).collect();
-        let mut x = row.x;
-        let mut hidden = all.len();
-        for (text, suggestion) in
-            shorten_names(names, (cells / 2).saturating_sub(OPTION_GAP)).iter().zip(&all)
-        {
-            let area = Rect { x, width: width(text), ..row };
-            if area.right() > row.x + cells {
-                break;
-            }
-            pen.draw_text(x, row.y, area.width, text, pen.theme.fg(ColorRole::Focus));
-            pen.record(area, || Target::Form(FormPart::Suggestion(suggestion.clone())));
-            x = area.right() + OPTION_GAP;
-            hidden -= 1;
-        }
+/// Draws as many suggestions as fit, and counts the others.
+fn draw_suggestions(pen: &mut Pen<'_>, all: &[String], row: Rect) {
+    /// The most that are compared to shorten their names, and the cells that count the others.
+    const SHOWN_MAX: usize = 8;
+    const COUNT_CELLS: u16 = 9;
 
-        if hidden > 0 {
-            let text = format!("{hidden} more");
-            pen.draw_text_right(
-                row.x + cells,
-                row.right(),
-                row.y,
-                &text,
-                pen.theme.fg(ColorRole::Dim),
-            );
+    let cells = row.width.saturating_sub(COUNT_CELLS);
+    let names = all.iter().take(SHOWN_MAX).map(|name| Cow::from(name.as_str())).collect();
+    let mut x = row.x;
+    let mut hidden = all.len();
+    for (text, suggestion) in
+        shorten_names(names, (cells / 2).saturating_sub(OPTION_GAP)).iter().zip(all)
+    {
+        let area = Rect { x, width: width(text), ..row };
+        if area.right() > row.x + cells {
+            break;
         }
+        pen.draw_text(x, row.y, area.width, text, pen.theme.fg(ColorRole::Focus));
+        pen.record(area, || Target::Form(FormPart::Suggestion(suggestion.clone())));
+        x = area.right() + OPTION_GAP;
+        hidden -= 1;
+    }
+
+    if hidden > 0 {
+        let text = format!("{hidden} more");
+        pen.draw_text_right(row.x + cells, row.right(), row.y, &text, pen.theme.fg(ColorRole::Dim));
     }
 }
 
