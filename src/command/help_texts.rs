@@ -304,7 +304,8 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "pause",
         "Every broker stops working until `run`. Connections stay open. Commands that wait for \
-         the cluster fail with `paused`.",
+         the cluster fail with `paused`. In a simulated cluster, a change takes the time that it \
+         needs instead.",
         &["pause"],
         &["run", "speed"],
     ),

@@ -322,8 +322,8 @@ impl Command {
         self.role() == CommandRole::Playback
     }
 
-    /// Whether the command waits for the cluster to do something, and so fails while time is
-    /// paused.
+    /// Whether the command waits for the cluster to do something, and so fails while a live cluster
+    /// is paused.
     pub fn needs_running_clock(&self) -> bool {
         self.properties().needs_running_clock
     }

@@ -14,6 +14,7 @@ use kafkarium_view::{
     ConsoleCommandReply, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId,
     TopicTailRequest,
 };
+use kafkarium_workload::job::sent_record_of;
 use serde_json::Value;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -85,7 +86,7 @@ impl ConsoleClientTasks {
     /// Replies to a line at once.
     pub fn reply_now(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> SubmittedCommandId {
         let id = self.next_id();
-        drop(self.replies.0.send(ConsoleCommandReply { id, line: line.to_owned(), outcome }));
+        drop(self.replies.0.send(ConsoleCommandReply::new(id, line.to_owned(), outcome)));
         id
     }
 
@@ -101,13 +102,13 @@ impl ConsoleClientTasks {
         let thread = Builder::new().name("command".to_owned()).spawn(move || {
             let outcome = work();
             // The console may be gone.
-            drop(sender.send(ConsoleCommandReply { id, line: owned_line, outcome }));
+            drop(sender.send(ConsoleCommandReply::new(id, owned_line, outcome)));
         });
 
         if let Err(error) = thread {
             let outcome =
                 ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() };
-            drop(self.replies.0.send(ConsoleCommandReply { id, line: line.to_owned(), outcome }));
+            drop(self.replies.0.send(ConsoleCommandReply::new(id, line.to_owned(), outcome)));
         }
         id
     }
@@ -127,12 +128,10 @@ impl ConsoleClientTasks {
 
         let id = self.next_id();
         let sender = self.replies.0.clone();
-        workload.produce_from_form(draft, move |sent| {
-            let outcome = match sent {
-                Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
-                Err(reason) => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
-            };
-            drop(sender.send(ConsoleCommandReply { id, line, outcome }));
+        workload.produce_from_form(draft, move |reply| {
+            let sent_record = sent_record_of(&reply);
+            let outcome = reply.into_console_outcome();
+            drop(sender.send(ConsoleCommandReply { id, line, outcome, sent_record }));
         });
         id
     }

@@ -351,11 +351,11 @@ impl WorkloadTasks {
         (!ledger.is_empty()).then(|| ledger.report())
     }
 
-    /// Sends records by hand. `done` gets the result as a sentence, or the error. Does not block.
+    /// Sends records by hand. `done` gets the reply. Does not block.
     pub(crate) fn produce_from_form(
         &self,
         draft: &ProduceFormInput,
-        done: impl FnOnce(Result<String, String>) + Send + 'static,
+        done: impl FnOnce(Reply) + Send + 'static,
     ) -> WorkloadTaskAbortHandle {
         // The form has encoded them.
         let written = jobs::produce_generated(
@@ -365,12 +365,7 @@ impl WorkloadTasks {
             false,
         );
 
-        let task = self.runtime.spawn(async move {
-            done(match written.await {
-                Reply::Done { text, .. } => Ok(text),
-                Reply::Failed { reason, .. } => Err(reason),
-            });
-        });
+        let task = self.runtime.spawn(async move { done(written.await) });
         WorkloadTaskAbortHandle(task.abort_handle())
     }
 

@@ -25,7 +25,8 @@ use super::widgets::ledger_row;
 use super::widgets::timeline::{HISTORIES_FROM_ROWS, TimeAxis};
 use kafkarium_command::CommandDoc;
 use kafkarium_view::{
-    ClusterView, ExplanationSubject, LocalTimeZone, PartitionRow, TailDirection, ViewRequest,
+    ClusterView, ExplanationSubject, LocalTimeZone, PartitionRow, RecordPosition, TailDirection,
+    ViewRequest,
 };
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -70,6 +71,8 @@ pub struct Model {
     pub wire: wire::WireScreen,
     /// The records of a topic, on the Topics screen, if they are open.
     pub records: Option<RecordsScreen>,
+    /// The last record of the produce form, and the real time of its reply in milliseconds.
+    pub(crate) sent_record: Option<(RecordPosition, u64)>,
     /// The SQL editor, which replaces them, if it is open.
     pub query: Option<SqlScreen>,
     pub faults: faults::FaultsScreen,

@@ -55,6 +55,10 @@ pub trait ConsoleBackend {
     /// ([`HostCapabilities::refresh`](super::HostCapabilities::refresh)).
     fn request_refresh(&mut self) {}
 
+    /// Announces that the user is about to stop this process with `Ctrl-Z`, so that a host does not
+    /// report a stall of the machine.
+    fn announce_process_stop(&mut self) {}
+
     /// Answers the [`FaultPrompt`](super::FaultPrompt) of an attached cluster.
     fn confirm_faults(&mut self, _is_confirmed: bool) {}
 
@@ -164,6 +168,22 @@ pub struct ConsoleCommandReply {
     pub line: String,
     /// Its result.
     pub outcome: ConsoleCommandOutcome,
+    /// Where [`ConsoleBackend::produce`] has written its record, if a broker has reported that.
+    pub sent_record: Option<RecordPosition>,
+}
+
+impl ConsoleCommandReply {
+    /// A reply without a sent record.
+    pub fn new(id: SubmittedCommandId, line: String, outcome: ConsoleCommandOutcome) -> Self {
+        ConsoleCommandReply { id, line, outcome, sent_record: None }
+    }
+}
+
+/// The place of a record in its topic.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordPosition {
+    pub partition: super::PartitionName,
+    pub offset: i64,
 }
 
 /// What a command would send, shown before it deletes something in an attached cluster, or harms

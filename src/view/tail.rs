@@ -106,6 +106,9 @@ pub struct TailUpdate {
     pub markers: Vec<TransactionMarker>,
     /// The offsets at which partitions have begun. Each is reported once.
     pub start_offsets: Vec<(i32, i64)>,
+    /// The log start offset of each partition whose first records were deleted. Records below it
+    /// can still be returned, if they were fetched before.
+    pub log_start_offsets: BTreeMap<i32, i64>,
     pub topic: TailTopicState,
     /// Why some records do not arrive: `orders-0 has no leader that answers`. Empty if there is no
     /// problem.

@@ -56,7 +56,7 @@ impl PlaybackBackend {
         let id = SubmittedCommandId(self.last_id);
         let reason = READ_ONLY_ERROR.to_owned();
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
-        self.replies.push(ConsoleCommandReply { id, line: line.to_owned(), outcome });
+        self.replies.push(ConsoleCommandReply::new(id, line.to_owned(), outcome));
         id
     }
 }

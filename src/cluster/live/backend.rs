@@ -15,8 +15,8 @@ use kafkarium_command::{
 use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, LessonView,
-    NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, LessonReaderAction,
+    LessonView, NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
     SubmittedCommandId, TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary,
     TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
@@ -212,7 +212,18 @@ impl ConsoleBackend for LiveBackend {
 
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         let command = parse_line(line).ok()?;
-        self.cluster.inner.host.lock_observer().observer.predict_effect(&command)
+        let host = &self.cluster.inner.host;
+        if command.needs_running_clock() && host.clock.is_paused() {
+            return Some(PredictedCommandEffect::new(
+                CommandEffectSeverity::Refused,
+                "Not while time is paused.",
+            ));
+        }
+        host.lock_observer().observer.predict_effect(&command)
+    }
+
+    fn announce_process_stop(&mut self) {
+        self.cluster.inner.host.clock.announce_process_stop();
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {

@@ -19,6 +19,9 @@ pub(crate) const STALL_THRESHOLD: Duration = Duration::from_millis(100);
 /// A tick that is late by more than this shows a busy machine. A shorter stall than
 /// [`STALL_THRESHOLD`] is enough to make a write look slow.
 const BUSY_THRESHOLD: Duration = Duration::from_millis(40);
+/// An announced stop of the process begins within this time, or not at all: the system ignores it
+/// without a shell that controls jobs.
+const PROCESS_STOP_WITHIN: Duration = Duration::from_secs(1);
 /// Thousandths: as fast as real time.
 pub(crate) const NORMAL_SPEED: u32 = 1_000;
 
@@ -39,6 +42,8 @@ struct LiveClockState {
     last_tick: RealInstant,
     /// Cluster time at the last tick that showed a busy machine.
     busy_at: Option<Instant>,
+    /// A gap between ticks that begins before this moment is the user's stop of the process.
+    stop_expected_until: Option<RealInstant>,
 }
 
 impl LiveClockState {
@@ -79,6 +84,7 @@ impl Default for LiveClock {
                 is_paused: false,
                 last_tick: now,
                 busy_at: None,
+                stop_expected_until: None,
             }),
         }
     }
@@ -158,12 +164,21 @@ impl LiveClock {
         self.state().last_busy_at(RealInstant::now())
     }
 
+    /// Notes that the user is about to stop the process. Cluster time leaves out the gap like a
+    /// stall, but [`LiveClock::detect_stall`] does not return it.
+    pub(crate) fn announce_process_stop(&self) {
+        self.update(|state, now| state.stop_expected_until = Some(now + PROCESS_STOP_WITHIN));
+    }
+
     /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
     pub(crate) fn detect_stall(&self) -> Option<Duration> {
         self.update(|state, now| {
             let delay =
                 now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
-            let stalled = (delay > STALL_THRESHOLD).then_some(delay);
+            let is_expected =
+                state.stop_expected_until.is_some_and(|until| state.last_tick < until);
+            let stalled = (delay > STALL_THRESHOLD && !is_expected).then_some(delay);
+
             state.busy_at = state.last_busy_at(now);
             // `rebase` sees the old tick and so keeps the excess out.
             state.rebase(now);
@@ -196,6 +211,22 @@ mod tests {
         state.rebase(at(1_100));
         state.is_paused = true;
         assert_eq!(state.time_at(at(9_000)).as_millis(), 200);
+    }
+
+    #[test]
+    fn an_announced_stop_is_no_stall_but_a_later_gap_is() {
+        let clock = LiveClock::default();
+        let gap = Duration::from_secs(5);
+
+        clock.announce_process_stop();
+        clock.update(|state, _| state.last_tick -= gap);
+        assert_eq!(clock.detect_stall(), None);
+
+        clock.update(|state, _| {
+            state.last_tick -= gap;
+            state.stop_expected_until = Some(state.last_tick);
+        });
+        assert!(clock.detect_stall().is_some());
     }
 
     #[test]

@@ -256,7 +256,7 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
 
     fn push_error_reply(&mut self, line: String, reason: String) {
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
-        self.replies.push(ConsoleCommandReply { id: SubmittedCommandId(0), line, outcome });
+        self.replies.push(ConsoleCommandReply::new(SubmittedCommandId(0), line, outcome));
     }
 }
 
@@ -328,6 +328,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
 
     fn request_refresh(&mut self) {
         self.active_backend_mut().request_refresh();
+    }
+
+    fn announce_process_stop(&mut self) {
+        self.base.announce_process_stop();
     }
 
     fn confirm_faults(&mut self, is_confirmed: bool) {

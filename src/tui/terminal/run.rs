@@ -552,6 +552,7 @@ impl ConsoleApp {
             Cmd::Mouse(on) => return terminal::set_mouse_capture(on).map(|()| None),
             Cmd::Redraw => return self.screen.clear().map(|()| None),
             Cmd::Suspend => {
+                backend.announce_process_stop();
                 terminal::suspend_process();
                 self.was_stopped = true;
                 return Ok(None);

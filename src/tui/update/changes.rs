@@ -2,7 +2,6 @@
 //! language.
 
 use super::kill_preview;
-use super::kill_preview::kill_or_start_command;
 use super::toasts::{reject_if_read_only, show_refusal};
 use crate::key_binding::KeyBinding;
 use crate::model::{Model, PendingChange, PendingKeyConfirm};
@@ -98,6 +97,14 @@ pub(crate) fn is_selected_broker_dead(model: &Model) -> bool {
     selected_broker(model).is_some_and(|card| card.state.is_dead())
 }
 
+/// The label of `R` in the key bar, if the selected broker is dead and its disk lets it start.
+pub(crate) fn start_hint(model: &Model) -> &'static str {
+    match selected_broker(model) {
+        Some(card) if card.state.is_dead() && !card.cannot_start() => "start",
+        _ => "",
+    }
+}
+
 /// The label of `S` in the key bar.
 pub(crate) fn suspend_hint(model: &Model) -> &'static str {
     if let Some(client) = selected_client(model) {
@@ -133,8 +140,8 @@ pub(crate) fn request_broker_forecast(model: &mut Model) -> Vec<Cmd> {
     model.selection.is_displaced = false;
     match selected_broker(model) {
         Some(card) if model.view.host.can.faults && !kill_preview::is_shown(model) => {
-            let key = if card.state.is_dead() { "R" } else { "K" };
-            vec![request_forecast(model, key, kill_or_start_command(&card), false)]
+            let (key, line) = kill_preview::kill_or_recovery(&card);
+            vec![request_forecast(model, key, line, false)]
         }
         _ => Vec::new(),
     }
@@ -198,7 +205,8 @@ pub(crate) fn restart_broker(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Heals everything.
-pub(crate) fn heal_all(_: &mut Model) -> Vec<Cmd> {
+pub(crate) fn heal_all(model: &mut Model) -> Vec<Cmd> {
+    model.pending_confirm.take_if(|pending| pending.key == "H");
     vec![Cmd::Run("heal".into())]
 }
 

@@ -9,6 +9,7 @@ use crate::overlays::output::CommandOutputDialog;
 use crate::overlays::toast::Toast;
 use crate::pen::wrap;
 use crate::screen::Screen;
+use crate::screens::records;
 use kafkarium_command::{Command, ConsoleCommandOutcome, RunCommandDuration, TopicCommand};
 use kafkarium_view::{
     BrokerState, ClusterReplacement, ClusterView, ConsoleCommandReply, PartitionName,
@@ -168,6 +169,10 @@ fn is_clock_command(line: &str) -> bool {
 
 /// Shows the reply to a command: its output in a dialog, and otherwise a short message.
 pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) -> Vec<Cmd> {
+    if let Some(sent) = reply.sent_record {
+        records::on_record_sent(model, sent);
+    }
+
     match reply.outcome {
         ConsoleCommandOutcome::Done { summary, .. }
             if reply.line.split(' ').next() == Some("url") =>

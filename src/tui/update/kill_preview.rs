@@ -49,11 +49,18 @@ pub(crate) fn is_shown(model: &Model) -> bool {
         && has_key()
 }
 
-pub(crate) fn kill_or_start_command(card: &BrokerCard) -> String {
-    if card.state.is_dead() { format!("start {}", card.id) } else { format!("kill {}", card.id) }
+/// The key and the line that kill a broker, or bring a dead one back.
+pub(crate) fn kill_or_recovery(card: &BrokerCard) -> (&'static str, String) {
+    if card.cannot_start() {
+        ("H", "heal".to_owned())
+    } else if card.state.is_dead() {
+        ("R", format!("start {}", card.id))
+    } else {
+        ("K", format!("kill {}", card.id))
+    }
 }
 
-/// The key and the line of the row: a dead broker has `R`.
+/// The key and the line of the row.
 fn key_and_line(model: &Model) -> Option<(&'static str, String)> {
     if !is_shown(model) {
         return None;
@@ -63,7 +70,7 @@ fn key_and_line(model: &Model) -> Option<(&'static str, String)> {
     }
 
     let card = model.view.node(selected_broker_id(model)?)?;
-    Some((if card.state.is_dead() { "R" } else { "K" }, kill_or_start_command(card)))
+    Some(kill_or_recovery(card))
 }
 
 /// The effect that the row shows.

@@ -202,6 +202,7 @@ fn on_cluster_switched(model: &mut Model) {
     model.pending_change = None;
     model.kill_preview = kill_preview::KillPreview::default();
     model.selection = selection::SelectionTracker::default();
+    model.sent_record = None;
     model.last_event = None;
     model.past = None;
     model.marks.clear();

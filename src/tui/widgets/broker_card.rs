@@ -266,7 +266,7 @@ fn draw_unresponsive(
     }
     y += 1;
 
-    draw_recovery_hint(pen, Rect { y, ..inside }, card, hint);
+    draw_recovery_hint(pen, Rect { y, ..inside }, view, card, hint);
     first
 }
 
@@ -290,12 +290,23 @@ fn was_never_up(view: &ClusterView, card: &BrokerCard) -> bool {
         .is_some_and(|attached| attached.silent_from_start.contains(&card.id))
 }
 
-fn draw_recovery_hint(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, hint: RecoveryHint) {
+fn draw_recovery_hint(
+    pen: &mut Pen<'_>,
+    row: Rect,
+    view: &ClusterView,
+    card: &BrokerCard,
+    hint: RecoveryHint,
+) {
+    // A real broker cannot start while its clock stands.
+    let is_start_refused =
+        view.host.world.is_none() && view.clock == ViewTimeMode::Paused { stale_ms: None };
+
     // `H` heals everything, whatever is selected, and so needs no command.
     let (key, labels, verb) = match card.state {
         _ if hint == RecoveryHint::None => return,
         BrokerState::Suspended => ("S", ["resumes it", "resumes"], Some("resume")),
         BrokerState::Starting | BrokerState::Unknown => return,
+        _ if is_start_refused => return,
         _ if card.cannot_start() => ("H", ["heals its disk", "heals"], None),
         _ => ("R", ["starts it", "starts"], Some("start")),
     };
@@ -407,7 +418,7 @@ pub(crate) fn draw_status(
         if hint == RecoveryHint::None {
             pen.draw_text(row.x, row.y, row.width, mark::broker_indicator(card).label, dim);
         }
-        draw_recovery_hint(pen, row, card, hint);
+        draw_recovery_hint(pen, row, view, card, hint);
         return;
     }
 

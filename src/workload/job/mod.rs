@@ -25,6 +25,7 @@ pub use crate::job_outcome::{FailedDelivery, JobFailure, JobOutcome};
 pub use consume::{ConsumeJob, ConsumeJobOptions, ReadUntil};
 pub use produce::{ProduceJob, ProduceJobOptions, ProduceProgress};
 pub use read_bounds::ReadEnd;
+pub use replies::sent_record_of;
 pub use sink::{CollectorLimit, RecordCollector, RecordSink};
 pub use source::{GeneratedRecords, NextRecord, RecordSource, RecordTemplate};
 

@@ -11,6 +11,7 @@ use kafkarium_command::limits::REPLY_BYTES;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{DisplayRecord, PartialResult, Reply};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_view::{PartitionName, RecordPosition};
 use serde_json::{Value, json};
 
 /// The most partitions that a sentence names.
@@ -93,6 +94,19 @@ impl ProduceProgress {
         });
         json!({ "records": self.written, "partitions": Value::from_iter(partitions) })
     }
+}
+
+/// The record that a reply of `produce` reports; of several, the last one of a partition. `None`
+/// after a failure, and with `acks=0`.
+pub fn sent_record_of(reply: &Reply) -> Option<RecordPosition> {
+    let Reply::Done { data, .. } = reply else { return None };
+    let written = data["partitions"].as_array()?.last()?;
+    let number = i32::try_from(written["partition"].as_i64()?).ok()?;
+
+    Some(RecordPosition {
+        partition: PartitionName::new(written["topic"].as_str()?, number),
+        offset: written["last_offset"].as_i64()?,
+    })
 }
 
 impl<S: RecordSource> ProduceJob<S> {

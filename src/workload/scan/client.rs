@@ -280,13 +280,21 @@ impl TopicScanClient {
             );
         }
 
-        // While the reader pauses, no fetch shows how far the logs have grown.
+        if !self.scan.is_bounded {
+            self.expire_log_offsets();
+        }
+    }
+
+    /// Lets the partitions that are not fetched list their offsets again. While the reader pauses,
+    /// nothing else shows how far the logs have grown, and which records were deleted.
+    fn expire_log_offsets(&mut self) {
+        let is_idle = |partition: &PartitionScan| partition.next_request().is_none();
         let is_forward = self.scan.request.direction == TailDirection::Forward;
-        if is_forward
-            && !self.scan.is_bounded
-            && self.scan.partitions.values().any(|partition| partition.next_request().is_none())
-        {
-            self.scan.partitions_mut().for_each(|partition| partition.is_end_stale = true);
+        let has_stopped_following = is_forward && self.scan.partitions.values().any(is_idle);
+
+        for partition in self.scan.partitions_mut() {
+            partition.is_start_stale |= has_stopped_following || is_idle(partition);
+            partition.is_end_stale |= has_stopped_following;
         }
     }
 

@@ -138,6 +138,11 @@ impl TopicScan {
                 .values_mut()
                 .filter_map(PartitionScan::take_start_offset)
                 .collect(),
+            log_start_offsets: self
+                .partitions
+                .values()
+                .filter_map(PartitionScan::raised_log_start)
+                .collect(),
             topic: self.topic,
             problem: self.problem().unwrap_or_default(),
             left: if is_known { left } else { None },

@@ -67,6 +67,8 @@ pub struct PartitionScan {
     log_start: Option<i64>,
     high_watermark: Option<i64>,
     last_stable_offset: Option<i64>,
+    /// The log start offset is old, and no fetch will renew it.
+    pub(super) is_start_stale: bool,
     /// The high watermark is old, and no fetch will renew it.
     pub(super) is_end_stale: bool,
     /// How many offsets before the position a backward fetch begins.
@@ -107,6 +109,7 @@ impl PartitionScan {
             log_start: None,
             high_watermark: None,
             last_stable_offset: None,
+            is_start_stale: false,
             is_end_stale: false,
             span: INITIAL_SPAN,
             lowest_probe: 0,
@@ -153,8 +156,9 @@ impl PartitionScan {
             return Some(ScanRequest::ListOffsets(EARLIEST_LOCAL_TIMESTAMP));
         }
 
-        let Some(log_start) = self.log_start else {
-            return Some(ScanRequest::ListOffsets(EARLIEST_TIMESTAMP));
+        let log_start = match self.log_start {
+            Some(start) if !self.is_start_stale => start,
+            _ => return Some(ScanRequest::ListOffsets(EARLIEST_TIMESTAMP)),
         };
         let end = match self.high_watermark {
             Some(end) if !self.is_end_stale => end,
@@ -209,7 +213,10 @@ impl PartitionScan {
                     self.advance(gap, ScanIsolation::ReadCommitted, &no_records);
                 }
             }
-            EARLIEST_TIMESTAMP => self.log_start = Some(offset.max(0)),
+            EARLIEST_TIMESTAMP => {
+                self.is_start_stale = false;
+                self.log_start = Some(offset.max(0));
+            }
             LATEST_TIMESTAMP => {
                 if let Some(end) = self.high_watermark {
                     self.report_gap(offset.max(self.position.unwrap_or(0))..end);
@@ -446,6 +453,12 @@ impl PartitionScan {
             (TailDirection::Backward, None) => position - start,
         };
         Some(u64::try_from(left).unwrap_or(0))
+    }
+
+    /// Its number and its log start offset, if that is known to be above zero.
+    pub(super) fn raised_log_start(&self) -> Option<(i32, i64)> {
+        let offset = self.log_start?;
+        (offset > 0).then_some((self.number(), offset))
     }
 
     pub(super) fn take_start_offset(&mut self) -> Option<(i32, i64)> {

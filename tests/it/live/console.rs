@@ -6,8 +6,9 @@ use kafkarium_command::ConsoleCommandOutcome;
 use kafkarium_config::options::Durability;
 use kafkarium_live::LiveBackend;
 use kafkarium_view::{
-    BrokerState, CapturedMessageEndpoint, ConsoleBackend, NetworkMessageRow, NetworkMessageState,
-    NetworkMessagesRequest, ViewRequest,
+    BrokerState, CapturedMessageEndpoint, CommandEffectSeverity, ConsoleBackend, NetworkMessageRow,
+    NetworkMessageState, NetworkMessagesRequest, TailDirection, TailStart, TopicTailRequest,
+    ViewRequest,
 };
 
 #[test]
@@ -29,6 +30,35 @@ fn the_console_shows_a_kill() {
     assert_eq!(view.faults[0].undo, "start 2");
     assert_eq!(backend.inverse_command("kill 3").as_deref(), Some("start 3"));
     assert!(backend.predict_effect("kill 3").is_some());
+
+    execute_ok(&cluster, "pause");
+    let effect = backend.predict_effect("start 2").expect("an effect");
+    assert_eq!(effect.severity, CommandEffectSeverity::Refused);
+}
+
+#[test]
+fn tails_that_have_read_everything_report_deleted_records() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    execute_ok(&cluster, "topic create shop --partitions 1");
+    produce(&cluster, "shop", 10);
+
+    let mut backend = LiveBackend::open(&cluster).expect("opens");
+    let request =
+        TopicTailRequest { topic: "shop".to_owned(), from: TailStart::End, ..Default::default() };
+    let tails = TailDirection::BOTH.map(|direction| {
+        backend.open_tail_reader(&TopicTailRequest { direction, ..request.clone() })
+    });
+    for tail in tails {
+        eventually("the end", || (backend.poll_tail(tail, 100).left == Some(0)).then_some(()));
+    }
+
+    execute_ok(&cluster, "topic empty shop");
+    for tail in tails {
+        let offset =
+            eventually("the log start", || backend.poll_tail(tail, 0).log_start_offsets.remove(&0));
+        assert_eq!(offset, 10);
+    }
 }
 
 #[test]

@@ -19,6 +19,7 @@ mod lesson_markdown;
 mod lesson_pages;
 mod lesson_pictures;
 mod messages;
+mod offered_keys;
 mod partition;
 mod piped_input;
 mod presenter;

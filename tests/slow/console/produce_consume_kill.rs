@@ -179,6 +179,72 @@ fn the_viewer_notices_that_its_topic_is_deleted() {
 }
 
 #[test]
+fn a_broker_starts_in_a_paused_or_rewound_simulation_which_stays_paused() {
+    for clock_key in [" ", "["] {
+        let mut console = console_with_topic(120, 36);
+        console.keys("K");
+        console.advance(3_000);
+
+        console.keys(clock_key);
+        console.keys("R");
+        assert_shows(&console.text(), &["[● broker 1]", "PAUSED"]);
+    }
+}
+
+#[test]
+fn deleted_records_leave_the_list() {
+    let mut console = console_with_topic(120, 36);
+    console.execute("produce shop --partition 0 --count 3 --value first");
+    console.execute("produce shop --partition 0 --count 2 --value second");
+    console.keys("5bG");
+    assert_shows(&console.text(), &["shop-0 @ 0"]);
+
+    console.execute("topic delete-records shop-0 --before 3");
+    console.advance(500);
+    assert_shows(&console.text(), &["shop-0 @ 3"]);
+
+    console.execute("topic empty shop");
+    console.advance(500);
+    assert_shows(&console.text(), &["No record from here on yet"]);
+
+    console.execute("produce shop --count 1 --value third");
+    console.advance(500);
+    assert_shows(&row_with(&console, "▍"), &["third"]);
+}
+
+#[test]
+fn the_list_opens_at_the_record_that_was_just_sent() {
+    // The larger number is more than the list keeps in memory.
+    for later_records in [1, 3_000] {
+        let mut console = console_with_topic(80, 24);
+        console.execute("produce shop --rate 50/s");
+        console.type_line("phello");
+        console.press(KeyCode::Esc);
+        console.execute(&format!("produce shop --count {later_records}"));
+
+        console.type_line("c");
+        (0..4).for_each(|_| console.advance(500));
+        assert_shows(&row_with(&console, "▍"), &["hello"]);
+
+        console.model.toasts.clear();
+        console.press(KeyCode::Esc);
+        assert!(console.model.records.is_none(), "{}", console.text());
+    }
+}
+
+#[test]
+fn suggestions_are_directly_below_their_field() {
+    let mut console = console_with_topic(80, 24);
+    console.execute("topic create warehouse");
+    console.advance(500);
+    console.keys("c");
+
+    let text = console.text();
+    let mut from_field = text.lines().skip_while(|row| !row.contains("▍topic"));
+    assert!(from_field.nth(1).is_some_and(|row| row.contains("warehouse")), "{text}");
+}
+
+#[test]
 fn the_records_that_match_are_saved_and_no_file_is_overwritten() {
     let home = tempfile::tempdir().expect("a folder");
     let file = home.path().join("found.jsonl");

@@ -52,11 +52,11 @@ fn the_selection_waits_for_a_new_topic_until_the_user_moves_it() {
     for (topic, keys) in [("late", ""), ("later", "j")] {
         let line = format!("topic create {topic}");
         let outcome = ConsoleCommandOutcome::Done { summary: String::new(), output: Vec::new() };
-        console.send(Msg::Reply(ConsoleCommandReply {
-            id: SubmittedCommandId(0),
-            line: line.clone(),
+        console.send(Msg::Reply(ConsoleCommandReply::new(
+            SubmittedCommandId(0),
+            line.clone(),
             outcome,
-        }));
+        )));
         console.refresh();
         console.keys(keys);
         console.execute(&line);

@@ -15,7 +15,9 @@ use kafkarium_tui::numbers::format_count;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
-use kafkarium_view::{ConsoleBackend, PartitionName, TailDirection, TruncationStage};
+use kafkarium_view::{
+    ConsoleBackend, ConsoleCommandReply, PartitionName, TailDirection, TruncationStage,
+};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -170,6 +172,8 @@ pub struct SimulatedConsole {
     pub stage: InteractiveSim,
     pub model: Model,
     pub terminal_cmds: Vec<Cmd>,
+    /// The replies to the commands that the console has submitted.
+    pub replies: Vec<ConsoleCommandReply>,
     tails: OpenTails,
 }
 
@@ -199,7 +203,13 @@ impl SimulatedConsole {
 
     pub fn on(stage: InteractiveSim, theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
         let model = new_model(&stage, theme, columns, rows);
-        SimulatedConsole { stage, model, terminal_cmds: Vec::new(), tails: OpenTails::default() }
+        SimulatedConsole {
+            stage,
+            model,
+            terminal_cmds: Vec::new(),
+            replies: Vec::new(),
+            tails: OpenTails::default(),
+        }
     }
 
     /// Another console on the same cluster at the same moment.
@@ -271,6 +281,7 @@ impl SimulatedConsole {
             }
         }
         for reply in self.stage.take_replies() {
+            self.replies.push(reply.clone());
             self.send(Msg::Reply(reply));
         }
         if let Some((line, reply)) = self.stage.poll_read_only_reply() {

@@ -3,8 +3,9 @@
 //!
 //! Invariants: virtual time advances only when [`InteractiveSim::advance`] reports that real time
 //! has passed, multiplied by the speed, and never while paused. A view is of one moment. A command
-//! takes the virtual time that it needs at once; then the cluster pauses until real time has caught
-//! up, for at most two seconds. The same calls return the same views.
+//! takes the virtual time that it needs at once, and a change does so in a pause too; then the
+//! cluster waits until real time has caught up, for at most two seconds. The same calls return the
+//! same views.
 //!
 //! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
 
@@ -44,6 +45,7 @@ use kafkarium_view::{
     NetworkMessagesRequest, PredictedCommandEffect, SimulationInfo, SubmittedCommandId, TailId,
     TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
+use kafkarium_workload::job::sent_record_of;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -323,7 +325,7 @@ impl InteractiveSim {
         }
 
         (self.before_command)(self, &command);
-        if !(command.needs_running_clock() && self.is_paused) {
+        if !self.is_refused_by_pause(&command) {
             self.record_incident_input(|| IncidentInput::Command(Box::new(command.clone())));
         }
 
@@ -356,7 +358,7 @@ impl InteractiveSim {
                 Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time")
             }
             command if command.is_query() => self.execute_query(command),
-            command if command.needs_running_clock() && self.is_paused => {
+            command if self.is_refused_by_pause(&command) => {
                 Reply::failed("paused: `run` continues")
             }
             command => {
@@ -365,6 +367,13 @@ impl InteractiveSim {
                 reply
             }
         }
+    }
+
+    /// Whether a command needs time that it does not get. A change moves a paused clock as far as
+    /// it needs, unless the run is over. A command that only waits or reads must not move it.
+    fn is_refused_by_pause(&self, command: &Command) -> bool {
+        let may_move_clock = !command.is_read_only() && self.timeline.phase() != SimPhase::Done;
+        self.is_paused && command.needs_running_clock() && !may_move_clock
     }
 
     fn set_paused(&mut self, is_paused: bool) -> Reply {
@@ -641,7 +650,7 @@ impl InteractiveSim {
     }
 
     fn push_reply(&mut self, id: SubmittedCommandId, line: &str, outcome: ConsoleCommandOutcome) {
-        self.replies.push(ConsoleCommandReply { id, line: line.to_owned(), outcome });
+        self.replies.push(ConsoleCommandReply::new(id, line.to_owned(), outcome));
     }
 
     pub fn reject_command(&mut self, line: &str, reason: &str) -> SubmittedCommandId {
@@ -855,8 +864,11 @@ impl ConsoleBackend for InteractiveSim {
             ProduceRecordsCommandArgs::from_form(draft),
         ));
         let line = command.to_string();
-        let outcome = self.execute(command).into_console_outcome();
-        self.push_reply(id, &line, outcome);
+
+        let reply = self.execute(command);
+        let sent_record = sent_record_of(&reply);
+        let outcome = reply.into_console_outcome();
+        self.replies.push(ConsoleCommandReply { id, line, outcome, sent_record });
         id
     }
 

@@ -8,7 +8,7 @@ use crate::key_binding::{
 use crate::keymap::{KILL, RESTART, REVERSE, SORT, SUSPEND};
 use crate::list::input::filter_focused;
 use crate::model::Model;
-use crate::update::changes::{self, is_selected_broker_dead};
+use crate::update::changes::{self, is_selected_broker_dead, start_hint};
 
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("j k ↓ ↑", "topic, setting"),
@@ -25,7 +25,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     SORT,
     REVERSE,
     KILL.with_hint(5, "K", |model| label_if(!is_selected_broker_dead(model), "kill")),
-    RESTART.with_hint(5, "R", |model| label_if(is_selected_broker_dead(model), "start")),
+    RESTART.with_hint(5, "R", start_hint),
     SUSPEND.with_hint(7, "S", changes::suspend_hint),
     hint_only_binding("x", 6, |_| "actions").with_requirement(KeyBindingRequirement::Change),
     key_binding("Esc", "", update::go_back).with_hint(1, "Esc", |_| "back"),

@@ -13,7 +13,7 @@ use crate::keymap::{
 };
 use crate::list::input::start_filter;
 use crate::model::Model;
-use crate::update::changes::{self, is_selected_broker_dead};
+use crate::update::changes::{self, is_selected_broker_dead, start_hint};
 
 /// The demo workload.
 pub(super) const DEMO: KeyBinding =
@@ -48,7 +48,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("b", "the page of the broker", crate::screens::broker::open)
         .with_hint(7, "b", |_| "broker page")
         .in_menu_if(|model| !is_on_client(model)),
-    RESTART.with_hint(2, "R", |model| label_if(is_selected_broker_dead(model), "start")),
+    RESTART.with_hint(2, "R", start_hint),
     hint_only_binding("R", 7, |model| label_if(!is_selected_broker_dead(model), "restart"))
         .with_requirement(KeyBindingRequirement::Faults),
     SUSPEND

@@ -11,7 +11,7 @@ use crate::keymap::{
 };
 use crate::layout::WidthBreakpoint;
 use crate::model::Model;
-use crate::update::changes::{self, is_selected_broker_dead};
+use crate::update::changes::{self, is_selected_broker_dead, start_hint};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -45,7 +45,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     REVERSE,
     key_binding("⇧Tab", "", |model| update::cycle_tables(model, 2)),
     KILL.with_hint(4, "K", |model| label_if(!is_selected_broker_dead(model), "kill")),
-    RESTART.with_hint(4, "R", |model| label_if(is_selected_broker_dead(model), "start")),
+    RESTART.with_hint(4, "R", start_hint),
     SUSPEND,
     POWER_LOSS,
     CUT,

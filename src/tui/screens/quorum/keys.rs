@@ -9,7 +9,7 @@ use crate::keymap::{CONSUME, CUT, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART,
 use crate::model::Model;
 use crate::screens::dismiss_or_show_cluster;
 use crate::update::actions::open_help;
-use crate::update::changes::{is_selected_broker_dead, open_actions};
+use crate::update::changes::{is_selected_broker_dead, open_actions, start_hint};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] =
@@ -26,7 +26,7 @@ pub(super) const KEYS: &[KeyBinding] =
         ),
         KILL.with_hint(4, "K", |model| label_if(!is_selected_broker_dead(model), "kill")),
         CUT.with_hint(5, "X", |_| "cut link"),
-        RESTART.with_hint(4, "R", |model| label_if(is_selected_broker_dead(model), "start")),
+        RESTART.with_hint(4, "R", start_hint),
         SUSPEND,
         POWER_LOSS,
         help_only_binding(".", "next step")

@@ -7,7 +7,7 @@ use crate::key_binding::{
 };
 use crate::keymap::{CONSUME, KILL, NEW_TOPIC, PRODUCE, RESTART};
 use crate::model::Model;
-use crate::update::changes::is_selected_broker_dead;
+use crate::update::changes::{is_selected_broker_dead, start_hint};
 use kafkarium_command::RecordTransaction;
 
 const FORMAT: KeyBinding =
@@ -63,7 +63,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Faults)
         .with_hint(8, "h l", |model| label_if(model.view.nodes().nth(1).is_some(), "broker")),
     KILL.with_hint(5, "K", |model| label_if(!is_selected_broker_dead(model), "kill")),
-    RESTART.with_hint(5, "R", |model| label_if(is_selected_broker_dead(model), "start")),
+    RESTART.with_hint(5, "R", start_hint),
     PRODUCE.with_hint(9, "p", |_| "produce"),
     RESEND.with_hint(11, "r", |model| label_if(has_record(model), "send again")),
     RESEND_DEAD_LETTER,

@@ -18,7 +18,9 @@ pub use state::RecordsScreen;
 pub use view::form_area;
 pub use window::MAX_RECORDS;
 
-pub(crate) use update::{after_update, on_tail_update, on_view, open_records, open_topic_records};
+pub(crate) use update::{
+    after_update, on_record_sent, on_tail_update, on_view, open_records, open_topic_records,
+};
 
 use super::ScreenSpec;
 use crate::key_binding::ScreenKeymap;

@@ -29,9 +29,12 @@ use crate::update::toasts::{dismiss_notices, show_toast};
 use crate::update::{changes, time};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
-use kafkarium_view::{TailUpdate, TopicTailRequest};
+use kafkarium_view::{RecordPosition, TailUpdate, TopicTailRequest};
 use std::sync::Arc;
 use tui_input::Input;
+
+/// How long after the user has sent a record its topic opens at it, in milliseconds.
+const JUST_SENT_MS: u64 = 120_000;
 
 /// Changes the screen, if it is open.
 fn change(model: &mut Model, change: impl FnOnce(&mut RecordsScreen)) -> Vec<Cmd> {
@@ -59,10 +62,30 @@ fn open(model: &mut Model, mut screen: RecordsScreen) -> Vec<Cmd> {
     screen.opened_from =
         model.visible_records_screen().map_or(model.screen, |open| open.opened_from);
 
+    if screen.query.start == RecordsStart::Newest
+        && let Some((sent, at_ms)) =
+            model.sent_record.take_if(|(sent, _)| sent.partition.topic == screen.topic)
+        && model.now_ms < at_ms + JUST_SENT_MS
+    {
+        screen.go_to_sent_record(sent);
+    }
+
     let stop_query = model.query.take().map(|_| Cmd::RunSql(None));
     model.records = Some(screen);
     model.screen = Screen::Topics;
     stop_query.into_iter().chain([Cmd::CloseTail]).collect()
+}
+
+/// Remembers a record of the produce form for the next list of its topic. A list that is still at
+/// the previous one moves on at once.
+pub(crate) fn on_record_sent(model: &mut Model, sent: RecordPosition) {
+    if let Some(screen) = &mut model.records
+        && screen.topic == sent.partition.topic
+        && screen.is_at_sent_record()
+    {
+        screen.go_to_sent_record(sent.clone());
+    }
+    model.sent_record = Some((sent, model.now_ms));
 }
 
 /// A key of movement: along the records, the lines of one, or the brokers.
@@ -221,6 +244,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let Some(screen) = &mut model.records else { return Vec::new() };
+    let has_moved = !screen.is_following() && !screen.is_at_sent_record();
 
     if screen.detail.is_expanded {
         return toggle_whole_record(model);
@@ -228,7 +252,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
         screen.is_stopped = true;
     } else if screen.detail.is_focused {
         screen.detail.is_focused = false;
-    } else if screen.is_newest_first() && !screen.is_following() && screen.until_ms.is_none() {
+    } else if screen.is_newest_first() && has_moved && screen.until_ms.is_none() {
         screen.restart();
     } else {
         model.screen = screen.opened_from;

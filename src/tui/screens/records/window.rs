@@ -40,8 +40,17 @@ pub(super) struct WindowEdge {
     /// The offsets beyond it; `None` if no tail has reported them.
     pub left: Option<u64>,
     pub has_evicted: bool,
+    /// The log start offsets that its tail has reported last.
+    log_start_offsets: BTreeMap<i32, i64>,
     /// The problem of its tail, or empty.
     pub problem: String,
+}
+
+impl WindowEdge {
+    /// Whether its tail knows that the topic no longer has a record.
+    fn reports_deleted(&self, record: &DisplayRecord) -> bool {
+        self.log_start_offsets.get(&record.partition).is_some_and(|start| record.offset < *start)
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -90,6 +99,10 @@ impl RecordWindow {
             .min(self.records.len().saturating_sub(1))
     }
 
+    pub(super) fn contains(&self, id: RecordId) -> bool {
+        self.records.binary_search_by_key(&id, |(known, _)| *known).is_ok()
+    }
+
     /// The weight of the records between the one at an index and an edge.
     pub(super) fn weight_beyond(&self, index: usize, direction: TailDirection) -> usize {
         let range = match direction {
@@ -99,7 +112,7 @@ impl RecordWindow {
         self.records.range(range).map(|(_, record)| weight_of(record)).sum()
     }
 
-    /// Adds the records of a tail at its edge.
+    /// Adds the records of a tail at its edge, and drops those that the topic no longer has.
     pub(super) fn add(&mut self, update: TailUpdate, hides_aborted: bool) {
         let direction = update.direction;
         for (partition, offset) in update.start_offsets {
@@ -125,6 +138,23 @@ impl RecordWindow {
         let edge = self.edge_mut(direction);
         edge.left = update.left.or(edge.left);
         edge.problem = update.problem;
+
+        if has_news || edge.log_start_offsets != update.log_start_offsets {
+            edge.log_start_offsets = update.log_start_offsets;
+            self.drop_deleted();
+        }
+    }
+
+    /// Drops the records below the log start offsets. Either tail can learn of these first.
+    fn drop_deleted(&mut self) {
+        self.records.retain(|(_, record)| {
+            let is_deleted =
+                self.older.reports_deleted(record) || self.newer.reports_deleted(record);
+            if is_deleted {
+                self.weight -= weight_of(record);
+            }
+            !is_deleted
+        });
     }
 
     /// Gives each record of an open transaction the result of the first marker of its producer

@@ -155,7 +155,7 @@ impl FakeCluster {
     fn reply(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> SubmittedCommandId {
         let id = SubmittedCommandId(self.next_id);
         self.next_id += 1;
-        self.replies.push(ConsoleCommandReply { id, line: line.to_string(), outcome });
+        self.replies.push(ConsoleCommandReply::new(id, line.to_string(), outcome));
         id
     }
 

@@ -18,7 +18,8 @@ use crate::screen::Screen;
 use kafkarium_command::DisplayRecord;
 use kafkarium_view::TailDirection::{self, Backward, Forward};
 use kafkarium_view::{
-    PartitionName, TailStart, TailTopicState, TailUpdate, TopicEncodings, TopicTailRequest,
+    PartitionName, RecordPosition, TailStart, TailTopicState, TailUpdate, TopicEncodings,
+    TopicTailRequest,
 };
 use std::sync::Arc;
 
@@ -30,6 +31,15 @@ const SEARCH_LOOKAHEAD: usize = 900;
 const MAX_BATCH: usize = 500;
 /// A list that follows the topic and is this many offsets behind continues at the end.
 const FOLLOW_LAG_MAX: u64 = 20_000;
+/// The most records that are read to find the one that the user has sent.
+const SENT_RECORD_DISTANCE_MAX: u64 = 20_000;
+
+/// How far the screen is with selecting a record that the user has sent.
+#[derive(Debug, Clone)]
+enum SentRecord {
+    Sought(RecordPosition),
+    Selected,
+}
 
 /// What became of the topic since the screen was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,6 +65,8 @@ pub struct RecordsScreen {
     /// Records before the origin are read.
     reads_older: bool,
     pub list: ListState<RecordId>,
+    /// `None` once the user moves the selection.
+    sent_record: Option<SentRecord>,
     /// The number of records that were read.
     pub read: u64,
     /// Of those, the ones that meet the condition.
@@ -92,6 +104,7 @@ impl RecordsScreen {
             origin: TailStart::End,
             reads_older: false,
             list: ListState::default(),
+            sent_record: None,
             read: 0,
             matched: 0,
             is_stopped: false,
@@ -130,6 +143,7 @@ impl RecordsScreen {
         self.origin = origin;
         self.reads_older = reads_older;
         self.list = ListState::default();
+        self.sent_record = None;
         self.detail.forget_record();
         self.read = 0;
         self.matched = 0;
@@ -222,7 +236,14 @@ impl RecordsScreen {
         self.read += batch.read;
         self.matched += batch.records.len() as u64;
         let has_records = !batch.records.is_empty();
+        let count_before = self.window.records().len();
+        let shown = self.shown_id();
         self.window.add(batch, self.query.request.hides_aborted);
+
+        if shown.is_some_and(|id| !self.window.contains(id)) {
+            self.leave_dropped_record();
+        }
+        self.continue_to_sent_record();
 
         // A search has to see every record.
         let is_far_behind =
@@ -232,9 +253,60 @@ impl RecordsScreen {
             return;
         }
 
-        if has_records {
+        if has_records || self.window.records().len() < count_before {
             self.window.evict(direction.opposite(), self.window_index(), self.lookahead());
             self.keep_selected_row_in_place();
+        }
+    }
+
+    /// The id of the record at [`Self::window_index`].
+    fn shown_id(&self) -> Option<RecordId> {
+        self.window.records().get(self.window_index()).map(|(id, _)| *id)
+    }
+
+    /// Returns from a record that has left the window to its neighbour in the list. A later record
+    /// can get its id.
+    fn leave_dropped_record(&mut self) {
+        self.detail.forget_record();
+        self.sent_record.take_if(|sent| matches!(sent, SentRecord::Selected));
+        if self.list.selected.is_some() {
+            self.list.selected = self.shown_id();
+        }
+    }
+
+    /// Reads from the newest record back to one that the user has sent, and selects it.
+    pub(super) fn go_to_sent_record(&mut self, position: RecordPosition) {
+        self.restart();
+        self.sent_record = Some(SentRecord::Sought(position));
+    }
+
+    /// Whether the selection is on the record that the user has sent, or on its way there.
+    pub(super) fn is_at_sent_record(&self) -> bool {
+        self.sent_record.is_some()
+    }
+
+    /// Selects the sent record if it has been read. Until then the oldest record is selected, so
+    /// that the window moves back. If it cannot be found, the list follows the topic.
+    fn continue_to_sent_record(&mut self) {
+        let Some(SentRecord::Sought(sent)) = &self.sent_record else { return };
+        let records = self.window.records();
+        let found = records.iter().find(|(_, record)| {
+            record.partition == sent.partition.partition && record.offset == sent.offset
+        });
+
+        let older = self.window.edge(Backward);
+        let is_passed = older
+            .offsets
+            .get(&sent.partition.partition)
+            .is_some_and(|offset| *offset <= sent.offset);
+
+        if let Some((id, _)) = found {
+            self.list.selected = Some(*id);
+            self.sent_record = Some(SentRecord::Selected);
+        } else if is_passed || older.left == Some(0) || self.read > SENT_RECORD_DISTANCE_MAX {
+            self.restart();
+        } else {
+            self.list.selected = records.front().map(|(id, _)| *id);
         }
     }
 
@@ -355,8 +427,8 @@ impl RecordsScreen {
 
     /// The index of the shown record in the list.
     pub fn selected_index(&self) -> usize {
-        let Some((shown, _)) = self.window.records().get(self.window_index()) else { return 0 };
-        self.iter_in_list_order().position(|(id, _)| id == *shown).unwrap_or(0)
+        let Some(shown) = self.shown_id() else { return 0 };
+        self.iter_in_list_order().position(|(id, _)| id == shown).unwrap_or(0)
     }
 
     /// Selects the record at an index of the list.
@@ -374,6 +446,7 @@ impl RecordsScreen {
 
         let id = self.iter_in_list_order().nth(index).map(|(id, _)| id);
         self.list.selected = if follows { None } else { id };
+        self.sent_record = None;
         self.list.index = index;
         self.detail.first_line = 0;
     }
