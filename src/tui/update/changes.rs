@@ -15,6 +15,7 @@ use crate::screens::cluster::client_commands::{
     ClientAction, client_command_line, is_client_suspended, selected_client,
 };
 use crate::selection::{end_confirmation, selected_broker_id};
+use crate::widgets::broker_card::is_start_refused;
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
 use kafkarium_command::kafka_tools::topic_pattern;
@@ -97,9 +98,10 @@ pub(crate) fn is_selected_broker_dead(model: &Model) -> bool {
     selected_broker(model).is_some_and(|card| card.state.is_dead())
 }
 
-/// The label of `R` in the key bar, if the selected broker is dead and its disk lets it start.
+/// The label of `R` in the key bar, if the selected broker is dead and can start now.
 pub(crate) fn start_hint(model: &Model) -> &'static str {
     match selected_broker(model) {
+        _ if is_start_refused(&model.view) => "",
         Some(card) if card.state.is_dead() && !card.cannot_start() => "start",
         _ => "",
     }

@@ -290,6 +290,11 @@ fn was_never_up(view: &ClusterView, card: &BrokerCard) -> bool {
         .is_some_and(|attached| attached.silent_from_start.contains(&card.id))
 }
 
+/// Whether no broker can start now: a real one needs a running clock.
+pub(crate) fn is_start_refused(view: &ClusterView) -> bool {
+    view.host.world.is_none() && view.clock == ViewTimeMode::Paused { stale_ms: None }
+}
+
 fn draw_recovery_hint(
     pen: &mut Pen<'_>,
     row: Rect,
@@ -297,16 +302,12 @@ fn draw_recovery_hint(
     card: &BrokerCard,
     hint: RecoveryHint,
 ) {
-    // A real broker cannot start while its clock stands.
-    let is_start_refused =
-        view.host.world.is_none() && view.clock == ViewTimeMode::Paused { stale_ms: None };
-
     // `H` heals everything, whatever is selected, and so needs no command.
     let (key, labels, verb) = match card.state {
         _ if hint == RecoveryHint::None => return,
         BrokerState::Suspended => ("S", ["resumes it", "resumes"], Some("resume")),
         BrokerState::Starting | BrokerState::Unknown => return,
-        _ if is_start_refused => return,
+        _ if is_start_refused(view) => return,
         _ if card.cannot_start() => ("H", ["heals its disk", "heals"], None),
         _ => ("R", ["starts it", "starts"], Some("start")),
     };

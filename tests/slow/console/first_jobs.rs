@@ -96,12 +96,7 @@ fn kill_and_start_a_leader(terminal: &mut PtyTerminal) {
 }
 
 fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
-    terminal.wait_until("the group keeps up", |terminal| {
-        let text = terminal.text();
-        let trends = ["grows", "lags", "catches up", "no commits"];
-        let row = text.lines().find(|row| row.contains("orders-app ") && row.contains("2 members"));
-        row.is_some_and(|row| !trends.iter().any(|trend| row.contains(trend)))
-    });
+    wait_until_the_group_keeps_up(terminal);
     select_row(terminal, "orders-app");
     terminal.keys("\r");
     press(terminal, "Tab", "Tab pane");
@@ -116,8 +111,17 @@ fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
     wait_for_row(terminal, &["LAG GROWS", "orders-app"]);
     wait_for_row(terminal, &["orders-app", "grows: "]);
     press(terminal, "u", "u undo");
-    wait_for_row(terminal, &["orders-app ", "≤ 2 s"]);
+    wait_until_the_group_keeps_up(terminal);
     terminal.wait_for_text("HEALTHY");
+}
+
+fn wait_until_the_group_keeps_up(terminal: &mut PtyTerminal) {
+    terminal.wait_until("the group keeps up", |terminal| {
+        let text = terminal.text();
+        let trends = ["grows", "lags", "catches up", "no commits"];
+        let row = text.lines().find(|row| row.contains("orders-app ") && row.contains("2 members"));
+        row.is_some_and(|row| !trends.iter().any(|trend| row.contains(trend)))
+    });
 }
 
 fn play_first_jobs(columns: u16, rows: u16) {

@@ -5,7 +5,7 @@ use crate::overlays::form::{Field, Form, FormContent, Validation};
 use crate::typed_values::{without_blanks, without_separators};
 use kafkarium_command::parse_line;
 use kafkarium_command::values::{SkewMillis, parse_duration};
-use kafkarium_view::BrokerId;
+use kafkarium_view::NodeName;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BrokerFault {
@@ -17,10 +17,10 @@ pub(crate) enum BrokerFault {
 #[derive(Debug)]
 struct BrokerFaultForm {
     fault: BrokerFault,
-    broker: BrokerId,
+    broker: NodeName,
 }
 
-pub(crate) fn broker_fault_form(fault: BrokerFault, broker: BrokerId) -> Form {
+pub(crate) fn broker_fault_form(fault: BrokerFault, broker: NodeName) -> Form {
     let fields = match fault {
         BrokerFault::SlowDisk => {
             vec![Field::text(
@@ -50,9 +50,9 @@ pub(crate) fn broker_fault_form(fault: BrokerFault, broker: BrokerId) -> Form {
 impl FormContent for BrokerFaultForm {
     fn title(&self, _: &Form) -> String {
         match self.fault {
-            BrokerFault::SlowDisk => format!("Slow disk of broker {}", self.broker),
-            BrokerFault::Corruption => format!("Flip a byte on the disk of broker {}", self.broker),
-            BrokerFault::ClockSkew => format!("Clock of broker {}", self.broker),
+            BrokerFault::SlowDisk => format!("Slow disk of {}", self.broker),
+            BrokerFault::Corruption => format!("Flip a byte on the disk of {}", self.broker),
+            BrokerFault::ClockSkew => format!("Clock of {}", self.broker),
         }
     }
 
@@ -91,7 +91,7 @@ impl FormContent for BrokerFaultForm {
     }
 
     fn command_lines(&self, form: &Form) -> Vec<String> {
-        let id = self.broker;
+        let id = self.broker.id;
         let delay = without_blanks(form.value("each write"));
         let option = |label: &str| match form.value(label) {
             "" => String::new(),

@@ -7,7 +7,7 @@ use crate::key_binding::{KeyBinding, help_only_binding, hint_only_binding, key_b
 use crate::keymap::{KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;
 use crate::update::actions::open_help;
-use crate::update::changes::is_selected_broker_dead;
+use crate::update::changes::{is_selected_broker_dead, start_hint};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] =
@@ -48,9 +48,7 @@ pub(super) const KEYS: &[KeyBinding] =
         }),
         POWER_LOSS,
         SUSPEND,
-        RESTART.with_hint(7, "R", |model| {
-            label_if(is_focused(model, Broker) && is_selected_broker_dead(model), "start")
-        }),
+        RESTART.with_hint(7, "R", |model| label_if(is_focused(model, Broker), start_hint(model))),
         key_binding("W", "slow its disk", update::open_slow_disk_form)
             .with_requirement(Faults)
             .with_commands(&["disk slow"])

@@ -131,7 +131,7 @@ pub(super) fn open_clock_skew_form(model: &mut Model) -> Vec<Cmd> {
 
 fn open_broker_fault_form(model: &mut Model, fault: BrokerFault) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
-    open_form(model, broker_fault_form(fault, card.id))
+    open_form(model, broker_fault_form(fault, model.view.node_name(card.id)))
 }
 
 /// Fills a disk, after a preview if that is severe, or heals a full one.
