@@ -1,4 +1,4 @@
-//! Writes `src/protocol/schema/{requests,responses}` from Kafka's message definitions.
+//! Writes `src/foundation/protocol/schema/{requests,responses}` from Kafka's message definitions.
 //!
 //! The definitions are an input named on the command line and no part of this repository; only
 //! facts are taken from them: names, types, versions. They are in every `kafka-clients` jar
@@ -8,7 +8,7 @@
 //!
 //! ```text
 //! unzip -d KAFKA kafka-clients-VERSION.jar 'common/message/*' 'kafka/*'
-//! cargo run --example generate_schema -- KAFKA/common/message src/protocol/schema
+//! cargo run --example generate_schema -- KAFKA/common/message src/foundation/protocol/schema
 //! cargo fmt
 //! ```
 //!
@@ -326,7 +326,7 @@ mod tests {
     /// The compiler checks the committed files, but not the templates that they come from.
     #[test]
     fn templates_have_the_header_and_imports_of_the_committed_files() {
-        let committed = include_str!("../src/protocol/schema/requests/from_0.rs");
+        let committed = include_str!("../src/foundation/protocol/schema/requests/from_0.rs");
         let (_, rest) = committed.split_once("Apache Kafka ").expect("a header");
         let (release, _) = rest.split_once(". ").expect("a release");
 

@@ -189,8 +189,8 @@ fn find_unknown_symbols(path: &Path, found: &mut Vec<String>) {
 /// Texts of other crates reach the screen too.
 #[test]
 fn every_symbol_in_a_text_has_an_ascii_form() {
-    let folders = "admin base client cluster command engine faults lessons net observer sql \
-                   tasks tui view workload ../demos";
+    let folders = "clients/admin clients/net clients/tasks clients/workload cluster engine \
+                   foundation/base foundation/client interface tools/sql tui ../demos";
     let mut found = Vec::new();
     for folder in folders.split(' ') {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(folder);

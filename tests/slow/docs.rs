@@ -118,9 +118,22 @@ fn every_link_and_image_has_a_target() {
 }
 
 /// Folders in which a page may name a file, from the root or from `src`.
-const SOURCE_FOLDERS: [&str; 12] = [
-    "benches", "demos", "docs", "examples", "src", "tests", "cli", "client", "cluster", "engine",
-    "protocol", "tui",
+const SOURCE_FOLDERS: [&str; 15] = [
+    "benches",
+    "demos",
+    "docs",
+    "examples",
+    "src",
+    "tests",
+    "cli",
+    "clients",
+    "cluster",
+    "engine",
+    "foundation",
+    "interface",
+    "storage",
+    "tools",
+    "tui",
 ];
 
 #[test]

@@ -19,8 +19,8 @@ const EXEMPT: [(&str, &str); 5] = [
     ("src/storage", "the files of a store"),
     ("src/cluster/config/data_dir.rs", "the lock of a data folder"),
     ("src/cluster/live/procfs.rs", "files of the kernel"),
-    ("src/check/process.rs", "a method of that name, which keeps the last lines"),
-    ("src/web/session.rs", "bytes in memory, whose size is checked"),
+    ("src/tools/check/process.rs", "a method of that name, which keeps the last lines"),
+    ("src/tools/web/session.rs", "bytes in memory, whose size is checked"),
 ];
 
 fn source_files(folder: &Path) -> Vec<PathBuf> {

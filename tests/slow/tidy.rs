@@ -123,9 +123,15 @@ fn modules_import_only_earlier_ones() {
 #[test]
 fn the_core_is_pure() {
     let mut found = Vec::new();
-    for (path, text) in ["src/protocol", "src/base", "src/engine", "src/client", "src/faults"]
-        .into_iter()
-        .flat_map(rust_files)
+    for (path, text) in [
+        "src/foundation/protocol",
+        "src/foundation/base",
+        "src/engine",
+        "src/foundation/client",
+        "src/interface/faults",
+    ]
+    .into_iter()
+    .flat_map(rust_files)
     {
         for (number, line) in
             text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//"))
@@ -162,7 +168,12 @@ fn the_console_and_the_clients_do_not_depend_on_the_engine() {
     ];
     let mut found = Vec::new();
     for name in crates {
-        let manifest = fs::read_to_string(root().join("src").join(name).join("Cargo.toml"))
+        let folders = ["src", "src/clients", "src/foundation", "src/interface", "src/tools"];
+        let manifest = folders
+            .iter()
+            .find_map(|folder| {
+                fs::read_to_string(root().join(folder).join(name).join("Cargo.toml")).ok()
+            })
             .expect("a manifest");
         let used = manifest
             .lines()
@@ -269,7 +280,8 @@ fn only_storage_opens_the_files_of_a_store() {
 fn all_output_is_escaped_for_terminals() {
     // The console draws its own sequences. A test's runner captures only what the kit prints with
     // the macros.
-    let may = ["src/text/escape.rs", "src/tui/terminal/output.rs", "src/kit/lib.rs"];
+    let may =
+        ["src/foundation/text/escape.rs", "src/tui/terminal/output.rs", "src/tools/kit/lib.rs"];
     let is_exempt = |path: &Path| {
         may.iter().any(|file| path.ends_with(file)) || path.to_string_lossy().contains("tests")
     };
@@ -322,11 +334,11 @@ fn quick_tests_wait_for_a_program_with_a_limit() {
 fn only_a_simulated_world_plants_bugs() {
     // The command language has their names; live hosts refuse the verb.
     let may = [
-        "src/base/config.rs",
-        "src/base/mutant.rs",
+        "src/foundation/base/config.rs",
+        "src/foundation/base/mutant.rs",
         "src/engine",
         "src/cluster/sim",
-        "src/command/values.rs",
+        "src/interface/command/values.rs",
         "src/cli/learn/sim.rs",
         "src/cli/learn/mutant_search.rs",
         "src/cli/learn/world.rs",

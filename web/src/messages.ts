@@ -1,4 +1,4 @@
-/** The JSON between the page and the WebAssembly module. `src/web/messages.rs` documents the fields. */
+/** The JSON between the page and the WebAssembly module. `src/tools/web/messages.rs` documents the fields. */
 
 export type StartChoice = "killBroker" | "firstLesson" | "firstIncident" | "scene";
 

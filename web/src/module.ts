@@ -1,4 +1,4 @@
-/** Calls the WebAssembly module. `src/web/exports.rs` is the other side. */
+/** Calls the WebAssembly module. `src/tools/web/exports.rs` is the other side. */
 
 import type { PageRequest, PageResponse, PanicReport } from "./messages";
 

@@ -5,8 +5,8 @@
 //! Invariant: the same image and static configuration give the same value on the controller and on
 //! every broker, so the leader and the controller agree on `min.insync.replicas` (KIP-966).
 //!
-//! Not here: the definitions (`src/base/config_table.rs`), the static values
-//! (`src/base/static_config.rs`), which changes are allowed (`alter_configs`), and responses
+//! Not here: the definitions (`src/foundation/base/config_table.rs`), the static values
+//! (`src/foundation/base/static_config.rs`), which changes are allowed (`alter_configs`), and responses
 //! (`config_entries`).
 
 use crate::controller::image::MetadataImage;

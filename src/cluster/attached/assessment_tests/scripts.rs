@@ -244,7 +244,7 @@ fn a_rule_that_a_broker_breaks_is_a_finding() {
 
 #[test]
 fn every_kind_of_finding_is_reached_by_a_test() {
-    let source = include_str!("../../../view/assessment/finding.rs");
+    let source = include_str!("../../../interface/view/assessment/finding.rs");
     let (_, rest) = source.split_once("pub fn kind(").expect("the function that names the kinds");
     let (arms, _) = rest.split_once("\n    }").expect("its end");
     let kinds: BTreeSet<&str> = arms.split('"').skip(1).step_by(2).collect();

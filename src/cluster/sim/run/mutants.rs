@@ -79,7 +79,7 @@ pub fn render_table(results: &[MutantSearchResult]) -> String {
 
 const TABLE_HEADER: &str = "# Mutants\n\n\
     Bugs from the history of Kafka and other systems. The [simulator](simulator.md#planted-bugs) plants one at a time in a\n\
-    simulated cluster, and has to find each by the rule that it breaks. A bug is a value of `src/base/mutant.rs`, planted at\n\
+    simulated cluster, and has to find each by the rule that it breaks. A bug is a value of `src/foundation/base/mutant.rs`, planted at\n\
     the line that prevents it. A live cluster cannot have one. `kafkarium sim --mutants --write docs/contributing/mutants.md` runs seeds from\n\
     1 on until each is found, and writes this page. A bug that shows only on an idle cluster gets\n\
     [idle seeds](simulator.md#idle-seeds).\n\n\

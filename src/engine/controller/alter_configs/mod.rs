@@ -2,7 +2,7 @@
 //! of a new topic's configuration (`ConfigurationControlManager`, `ConfigAdminManager`).
 //!
 //! Invariants: configurations in the image are valid by their definitions in
-//! `src/base/config_table.rs`. A resource is changed completely or not at all. If
+//! `src/foundation/base/config_table.rs`. A resource is changed completely or not at all. If
 //! `min.insync.replicas` of a topic changes, the ELR of its partitions is cleared *before* the new
 //! value applies, because these replicas are only known to have every record that was acknowledged
 //! with the old value (KIP-966).

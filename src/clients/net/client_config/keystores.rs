@@ -385,7 +385,7 @@ mod tests {
     /// Stores of `keytool` and `openssl`, each with the password `changeit`.
     macro_rules! store {
         ($name:literal) => {
-            include_bytes!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/stores/", $name))
+            include_bytes!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/stores/", $name))
                 .as_slice()
         };
     }
@@ -447,7 +447,7 @@ mod tests {
 
     /// A file that `tests/stores/generate` has written.
     fn fixture(name: &str) -> Vec<u8> {
-        std::fs::read(format!("{}/../../tests/stores/{name}", env!("CARGO_MANIFEST_DIR")))
+        std::fs::read(format!("{}/../../../tests/stores/{name}", env!("CARGO_MANIFEST_DIR")))
             .expect(name)
     }
 
@@ -471,8 +471,10 @@ mod tests {
 
     #[test]
     fn each_format_of_openssl_and_keytool_opens_with_its_password_only() {
-        let folder =
-            std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/stores/formats"));
+        let folder = std::fs::read_dir(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../../tests/stores/formats"
+        ));
         let names = folder
             .expect("a folder")
             .map(|entry| entry.expect("an entry").file_name().into_string());

@@ -177,10 +177,10 @@ fn the_references_of_a_foreign_registry_are_limited() {
 }
 
 const SEEDS: [(SchemaType, &str); 4] = [
-    (SchemaType::Avro, include_str!("../../../fuzz/seeds/avro/order.avsc")),
-    (SchemaType::Protobuf, include_str!("../../../fuzz/seeds/proto/proto2.proto")),
-    (SchemaType::Protobuf, include_str!("../../../fuzz/seeds/proto/proto3.proto")),
-    (SchemaType::Protobuf, include_str!("../../../fuzz/seeds/proto/edition.proto")),
+    (SchemaType::Avro, include_str!("../../../../fuzz/seeds/avro/order.avsc")),
+    (SchemaType::Protobuf, include_str!("../../../../fuzz/seeds/proto/proto2.proto")),
+    (SchemaType::Protobuf, include_str!("../../../../fuzz/seeds/proto/proto3.proto")),
+    (SchemaType::Protobuf, include_str!("../../../../fuzz/seeds/proto/edition.proto")),
 ];
 
 #[test]

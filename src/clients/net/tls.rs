@@ -457,7 +457,7 @@ mod tests {
     /// A file that `tests/stores/generate` has written.
     fn fixture<T: PemObject>(name: &str, extension: &str) -> T {
         T::from_pem_file(format!(
-            "{}/../../tests/stores/x509/{name}.{extension}",
+            "{}/../../../tests/stores/x509/{name}.{extension}",
             env!("CARGO_MANIFEST_DIR")
         ))
         .expect(name)

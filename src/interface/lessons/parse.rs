@@ -808,7 +808,7 @@ mod tests {
             place in proptest::prelude::any::<proptest::sample::Index>(),
             word in "[-{}`#*:=.ß0-9a\n ]{0,22}",
         ) {
-            let mut words: Vec<&str> = include_str!("../../demos/leader-failover.md").split_inclusive([' ', '\n']).collect();
+            let mut words: Vec<&str> = include_str!("../../../demos/leader-failover.md").split_inclusive([' ', '\n']).collect();
             *place.get_mut(&mut words) = &word;
             if let Err(error) = parse_lesson("changed.md", &words.concat()) {
                 proptest::prop_assert!(error.to_string().contains("changed.md"), "{}", error);
