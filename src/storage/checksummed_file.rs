@@ -4,7 +4,7 @@
 //!
 //! The checksums are in a file beside the database (`store.sums`): two copies of the database's
 //! first block, which is written in place, then pages of 1,023 checksums, each with its own
-//! checksum. A database without this file (of 0adaa24), or with a stale one, gets a new one after
+//! checksum. A database without this file (of format 1), or with a stale one, gets a new one after
 //! redb has verified it (`redb/open.rs`).
 //!
 //! Invariants: a checksum is written before the database's first block refers to its block, so

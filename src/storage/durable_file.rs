@@ -3,7 +3,7 @@
 //!
 //! Invariants: a file is synced before it gets its name, and its folder after that, so a power loss
 //! leaves no empty file. If the two copies differ, the newest one with a correct checksum counts.
-//! Files of 0adaa24 have neither checksum nor copy, and are read as they are.
+//! Files of format 1 have neither checksum nor copy, and are read as they are.
 
 use crate::files::{self, DataFile, with_suffix};
 use serde::Serialize;

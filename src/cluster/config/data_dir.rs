@@ -351,7 +351,7 @@ fn check_marker(folder: &Path) -> Result<(), DataDirError> {
         }
         Ok(None) => Ok(()),
 
-        // A power loss may have left a mark of 0adaa24 empty, beside intact data.
+        // A power loss may have left a mark of format 1 empty, beside intact data.
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
             let is_ours = folder.join(ROSTER_FILE).exists() || !has_foreign_files(folder)?;
             if is_ours {

@@ -1,4 +1,4 @@
-//! Reads a segment of the journal, damaged or not, in the present format and in that of 0adaa24
+//! Reads a segment of the journal, damaged or not, in the present format and in format 1
 //! (`kkjrnl01`).
 //!
 //! Invariants: a record counts only if its checksum is correct. After a damaged record the next

@@ -394,7 +394,7 @@ pub(crate) fn write_clean_marker(directory: &Path, last_op: WriteSeq) -> io::Res
     durable_file::write_atomic(&directory.join(CLEAN_MARK_FILE), text.as_bytes())
 }
 
-/// Reads the mark. A damaged mark does not count; that of 0adaa24 has no checksum.
+/// Reads the mark. A damaged mark does not count; that of format 1 has no checksum.
 fn read_clean_marker(directory: &Path) -> io::Result<Option<CleanShutdownMarker>> {
     match std::fs::read(directory.join(CLEAN_MARK_FILE)) {
         Ok(bytes) => {
