@@ -44,6 +44,7 @@ mod node_faults;
 mod observer_state;
 mod permission;
 mod pipelines;
+mod poll_loop;
 mod poller;
 mod preview;
 mod remote_state;

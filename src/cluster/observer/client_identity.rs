@@ -1,5 +1,6 @@
 //! What identifies the client of a connection, and a client across its connections.
 
+use kafkarium_engine::group::snapshot::GroupMemberSnapshot;
 use kafkarium_view::LocalProcess;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -29,4 +30,17 @@ pub struct ObservedClientKey {
     pub process: Option<LocalProcess>,
     /// Its transactional id; empty if it has none.
     pub transactional_id: Arc<str>,
+}
+
+/// The client of a member, as its fetches show it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct MemberClient {
+    pub(crate) client_id: Arc<str>,
+    pub(crate) host: Arc<str>,
+}
+
+impl MemberClient {
+    pub(crate) fn of(member: &GroupMemberSnapshot) -> MemberClient {
+        MemberClient { client_id: Arc::clone(&member.client_id), host: Arc::clone(&member.host) }
+    }
 }

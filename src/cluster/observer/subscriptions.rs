@@ -7,12 +7,13 @@
 //!
 //! Not here: what follows for the lag (`observation/clients/groups/uncommitted.rs`).
 
+use crate::client_identity::MemberClient;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_base::time::Instant;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
+use kafkarium_engine::group::snapshot::GroupSnapshot;
 use kafkarium_engine::observe::GroupCoordinatorEvent;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,19 +25,6 @@ const GROUPS_MAX: usize = 20_000;
 const CLIENTS_MAX: usize = 64;
 /// The fetches of a member are reported within this time after it has left, in milliseconds.
 const FETCH_REPORT_DELAY_MS: u64 = 2_000;
-
-/// The client of a member, as its fetches show it.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct MemberClient {
-    pub(crate) client_id: Arc<str>,
-    pub(crate) host: Arc<str>,
-}
-
-impl MemberClient {
-    pub(crate) fn of(member: &GroupMemberSnapshot) -> MemberClient {
-        MemberClient { client_id: Arc::clone(&member.client_id), host: Arc::clone(&member.host) }
-    }
-}
 
 #[derive(Debug, Clone)]
 struct SubscribedTopic {

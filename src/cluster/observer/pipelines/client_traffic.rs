@@ -11,9 +11,9 @@ use super::first_fetches::FirstFetches;
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
+use crate::client_identity::MemberClient;
 pub use crate::client_identity::ObservedClientKey;
 use crate::meter::{RateMeter, TimeSeriesRing};
-use crate::subscriptions::MemberClient;
 use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::snapshot::GroupMemberSnapshot;

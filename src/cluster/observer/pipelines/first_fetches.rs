@@ -6,8 +6,7 @@
 //! Invariant: it has at most [`READERS_MAX`] lists of [`FETCHES_MAX`] fetches.
 
 use crate::client_counters::FirstFetch;
-use crate::client_identity::ObservedClientKey;
-use crate::subscriptions::MemberClient;
+use crate::client_identity::{MemberClient, ObservedClientKey};
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;

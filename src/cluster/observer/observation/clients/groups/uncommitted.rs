@@ -2,9 +2,10 @@
 //! although records may wait there.
 
 use super::{ObservedGroups, TopicAndPartition, group_state};
+use crate::client_identity::MemberClient;
 use crate::observation::partitions::ObservedPartitions;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
-use crate::subscriptions::{GroupSubscriptions, MemberClient, topics_of_members};
+use crate::subscriptions::{GroupSubscriptions, topics_of_members};
 use kafkarium_base::groups::{LagWithoutCommit, SHARE_GROUP_TYPE};
 use kafkarium_base::time::Instant;
 use kafkarium_command::PartitionArg;
