@@ -19,7 +19,7 @@ use crate::group::snapshot::GroupSnapshot;
 use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
 use crate::injection::PendingTopicErrors;
 use crate::injection::fencing::PendingFences;
-use crate::io::{Ctx, Effect, Input, LogReadError, LogReader};
+use crate::io::{Ctx, Effect, Input, LogReadError, LogReader, RequestKey};
 use crate::io_meter::BrokerIoMeter;
 use crate::lifecycle::BrokerLifecycle;
 use crate::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind, LeaderLogCleanupProgress};
@@ -303,7 +303,7 @@ impl Broker {
             let user = user_name_of(self.access.as_deref(), caller.connection);
             quotas.on_request(
                 cx.now,
-                (caller.token, caller.connection),
+                RequestKey { connection: caller.connection, token: caller.token },
                 user,
                 &caller.header,
                 &mut request,

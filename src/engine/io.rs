@@ -37,6 +37,13 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestToken(pub u64);
 
+/// Identifies a client's request, and the connection that its response goes to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RequestKey {
+    pub connection: ConnectionId,
+    pub token: RequestToken,
+}
+
 /// All inputs of a broker.
 #[derive(Debug, Clone)]
 pub enum Input {
@@ -93,7 +100,7 @@ pub enum Input {
 impl Input {
     /// A client's request, which may get an injected error.
     pub fn from_request(
-        (token, connection): (RequestToken, ConnectionId),
+        RequestKey { connection, token }: RequestKey,
         header: RequestHeader,
         request: Request,
         error: Option<InjectedError>,

@@ -10,7 +10,7 @@
 use crate::broker::Broker;
 use crate::config::BrokerConfig;
 use crate::injection::error::InjectedError;
-use crate::io::{Effect, Input, LogReader, RequestToken};
+use crate::io::{Effect, Input, LogReader, RequestKey, RequestToken};
 use crate::observe::{BrokerEvent, EventKind};
 use crate::quorum::VoterSet;
 use crate::rpc::{PeerRequestResult, RpcTracker};
@@ -604,7 +604,15 @@ impl<F: Fixture> TestCluster<F> {
         };
         self.headers.push(header.clone());
         let error = self.injected.take_if(|(api, _)| *api == header.api).map(|(_, error)| error);
-        self.input(to, Input::from_request((token, self.connection), header, request, error));
+        self.input(
+            to,
+            Input::from_request(
+                RequestKey { connection: self.connection, token },
+                header,
+                request,
+                error,
+            ),
+        );
         token.0
     }
 

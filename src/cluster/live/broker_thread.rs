@@ -26,7 +26,7 @@ use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::injection::InjectedError;
-use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, WriteAndEventSequences};
+use kafkarium_engine::io::{Ctx, Effect, Input, RequestKey, RequestToken, WriteAndEventSequences};
 use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{BrokerEvent, EventKind, FencingReason, QuorumRole};
 use kafkarium_engine::quota::image::QuotaImage;
@@ -601,7 +601,7 @@ impl BrokerThread {
         if let Some(broker) = &self.broker {
             let now = self.host.clock.now();
             self.client_counters.on_request(
-                (connection.id, *token),
+                RequestKey { connection: connection.id, token: *token },
                 header,
                 request,
                 broker.metadata_image(),
@@ -641,7 +641,10 @@ impl BrokerThread {
         let BrokerQueuedRequest { token, connection, header, request, error } = pending;
         let connection = connection.id;
         let started_at = self.broker().needs_request_times().then(Instant::now);
-        self.step(None, Input::from_request((token, connection), header, request, error));
+        self.step(
+            None,
+            Input::from_request(RequestKey { connection, token }, header, request, error),
+        );
         if let (Some(started_at), Some(broker)) = (started_at, &mut self.broker) {
             let elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
             broker.record_request_time(self.host.clock.now(), connection, elapsed_ns);
@@ -872,7 +875,12 @@ impl BrokerThread {
         if let Some(broker) = &self.broker {
             let image = broker.metadata_image();
             let now = self.host.clock.now();
-            self.client_counters.on_response((connection, token), response, image, now);
+            self.client_counters.on_response(
+                RequestKey { connection, token },
+                response,
+                image,
+                now,
+            );
             for error in self.client_counters.errors_in(connection, self.id, response, image) {
                 self.host.lock_client_errors().record(error, now);
             }

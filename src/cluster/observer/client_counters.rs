@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
 };
 use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::RequestToken;
+use kafkarium_engine::io::{RequestKey, RequestToken};
 use kafkarium_engine::telemetry::client_software;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
@@ -154,7 +154,7 @@ impl ClientTrafficCounters {
     /// Handles a request.
     pub fn on_request(
         &mut self,
-        (connection, token): (ConnectionId, RequestToken),
+        RequestKey { connection, token }: RequestKey,
         header: &RequestHeader,
         request: &Request,
         image: &MetadataImage,
@@ -189,7 +189,7 @@ impl ClientTrafficCounters {
     /// Handles a response; `None`: the client wants none.
     pub fn on_response(
         &mut self,
-        (connection, token): (ConnectionId, RequestToken),
+        RequestKey { connection, token }: RequestKey,
         response: Option<&Response>,
         image: &MetadataImage,
         now: Instant,
@@ -654,6 +654,10 @@ mod tests {
         Response::Produce(ProduceResponse::default().with_responses(vec![topic]))
     }
 
+    fn request_key(token: u64) -> RequestKey {
+        RequestKey { connection: CONNECTION, token: RequestToken(token) }
+    }
+
     fn at(ms: u64) -> Instant {
         Instant::from_millis(ms)
     }
@@ -664,7 +668,7 @@ mod tests {
         let image = image();
         for (token, records) in [(1, [10, 20]), (2, [3, 4])] {
             client_counters.on_request(
-                (CONNECTION, RequestToken(token)),
+                request_key(token),
                 &header(ApiKey::Produce),
                 &produce(&records),
                 &image,
@@ -672,18 +676,8 @@ mod tests {
             );
         }
         assert!(client_counters.take_reports(at(2)).is_empty(), "nothing is written yet");
-        client_counters.on_response(
-            (CONNECTION, RequestToken(2)),
-            Some(&produced(&[0, 0])),
-            &image,
-            at(3),
-        );
-        client_counters.on_response(
-            (CONNECTION, RequestToken(1)),
-            Some(&produced(&[0, 6])),
-            &image,
-            at(4),
-        );
+        client_counters.on_response(request_key(2), Some(&produced(&[0, 0])), &image, at(3));
+        client_counters.on_response(request_key(1), Some(&produced(&[0, 6])), &image, at(4));
         let report = client_counters.take_reports(at(5));
         let flow = report[0].flows[&(ORDERS, TopicTrafficDirection::Writes)];
         assert_eq!(
@@ -694,13 +688,13 @@ mod tests {
         assert_eq!(&*report[0].identity.client_id, "shop");
         assert!(client_counters.take_reports(at(6)).is_empty(), "nothing is reported twice");
         client_counters.on_request(
-            (CONNECTION, RequestToken(3)),
+            request_key(3),
             &header(ApiKey::Produce),
             &produce(&[5]),
             &image,
             at(7),
         );
-        client_counters.on_response((CONNECTION, RequestToken(3)), None, &image, at(7));
+        client_counters.on_response(request_key(3), None, &image, at(7));
         assert_eq!(
             client_counters.take_reports(at(8))[0].flows[&(ORDERS, TopicTrafficDirection::Writes)]
                 .records,
@@ -718,7 +712,7 @@ mod tests {
         );
         let send_fetch = |client_counters: &mut ClientTrafficCounters, ms| {
             client_counters.on_request(
-                (CONNECTION, RequestToken(ms)),
+                request_key(ms),
                 &header(ApiKey::Fetch),
                 &fetch,
                 &image,
@@ -752,7 +746,7 @@ mod tests {
             ..ClientFetchResponse::from_error(ErrorCode::None)
         };
         client_counters.on_response(
-            (CONNECTION, RequestToken(5)),
+            request_key(5),
             Some(&Response::Fetch(reply)),
             &image,
             at(20_000),
@@ -789,13 +783,7 @@ mod tests {
         let fetch = Request::Fetch(
             FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]),
         );
-        client_counters.on_request(
-            (CONNECTION, RequestToken(1)),
-            &header(ApiKey::Fetch),
-            &fetch,
-            &image,
-            at(1),
-        );
+        client_counters.on_request(request_key(1), &header(ApiKey::Fetch), &fetch, &image, at(1));
         let mut respond = |preferred_read_replica: Option<BrokerId>, records: Vec<Batch>| {
             let blank = FetchReplyPartition::from_error(0, ErrorCode::None);
             let partitions = vec![FetchReplyPartition { preferred_read_replica, records, ..blank }];
@@ -806,7 +794,7 @@ mod tests {
                 ..ClientFetchResponse::from_error(ErrorCode::None)
             };
             client_counters.on_response(
-                (CONNECTION, RequestToken(1)),
+                request_key(1),
                 Some(&Response::Fetch(reply)),
                 &image,
                 at(2),
@@ -836,7 +824,7 @@ mod tests {
             HeartbeatRequest::default().with_group_id(StrBytes::from_static_str("billing").into());
         let beat = Request::Heartbeat(beat);
         client_counters.on_request(
-            (CONNECTION, RequestToken(1)),
+            request_key(1),
             &header(ApiKey::Heartbeat),
             &beat,
             &image,
@@ -863,7 +851,7 @@ mod tests {
         );
         let fetch =
             FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic_id(id.0)]);
-        let request = (connection, RequestToken(number));
+        let request = RequestKey { connection, token: RequestToken(number) };
         counters.on_request(request, &header(ApiKey::Fetch), &Request::Fetch(fetch), &image, at(1));
     }
 

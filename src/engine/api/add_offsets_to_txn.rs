@@ -13,6 +13,7 @@ use crate::txn::TxnWriteFollowUp;
 use crate::txn::responses::add_offsets_response;
 use kafka_protocol::messages::AddOffsetsToTxnRequest;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::ProducerIdAndEpoch;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -39,7 +40,8 @@ impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
         };
 
         let partitions = BTreeSet::from([(Arc::from(OFFSETS_TOPIC), partition)]);
-        let producer = (request.producer_id.0, request.producer_epoch);
+        let producer =
+            ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         let was_already_added = broker.with_txn_coordinators(cx, |txns, cx, context| {
             if request.transactional_id.is_empty() {
                 return Err(ErrorCode::InvalidRequest);

@@ -23,7 +23,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::ids::{PartitionId, ProducerIdAndEpoch};
 use kafkarium_protocol::peer::AddPartitionsToTxnRequest as WireRequest;
 use kafkarium_protocol::topic_names::is_internal;
 use std::collections::{BTreeMap, BTreeSet};
@@ -187,7 +187,10 @@ fn verify_partition(
 
     let shard = txns.shard_for_key(context, &requested.transactional_id)?;
     let state = shard.state_for_verification(&requested.transactional_id)?;
-    state.verify_partition((requested.producer_id, requested.producer_epoch), partition)
+    state.verify_partition(
+        ProducerIdAndEpoch { id: requested.producer_id, epoch: requested.producer_epoch },
+        partition,
+    )
 }
 
 /// Adds partitions to the transaction at `index` of a request. Its result is set at once if nothing
@@ -204,14 +207,19 @@ fn add_to_transaction(
         return Err(ErrorCode::InvalidRequest);
     }
 
-    let producer = (requested.producer_id, requested.producer_epoch);
+    let producer =
+        ProducerIdAndEpoch { id: requested.producer_id, epoch: requested.producer_epoch };
     let partitions: BTreeSet<TopicPartition> = requested.partitions.iter().cloned().collect();
     let is_added =
         txns.with_shard(cx, context, &requested.transactional_id, |shard, cx, context, id| {
             let state = shard.require_settled_state(id)?;
             let is_trusted =
-                cx.has_mutant(Mutant::FencedEpochAccepted) && producer.0 == state.producer_id;
-            let producer = if is_trusted { (producer.0, state.producer_epoch) } else { producer };
+                cx.has_mutant(Mutant::FencedEpochAccepted) && producer.id == state.producer_id;
+            let producer = if is_trusted {
+                ProducerIdAndEpoch { epoch: state.producer_epoch, ..producer }
+            } else {
+                producer
+            };
 
             match state.add_partitions(producer, &partitions, client_version, cx.wall.0)? {
                 None => Ok(true),

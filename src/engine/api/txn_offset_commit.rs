@@ -22,7 +22,7 @@ use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::ids::{ProducerIdAndEpoch, TopicId};
 use std::sync::Arc;
 
 /// The first version that adds the group's partition to the transaction.
@@ -57,7 +57,7 @@ pub(crate) fn build_verification_request(
     version: i16,
     request: &TxnOffsetCommitRequest,
 ) -> Option<TxnVerificationRequest> {
-    let producer = (request.producer_id.0, request.producer_epoch);
+    let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
     let adds = version >= ADDS_PARTITION_FROM;
     let id = group::partition_of(&broker.image, &request.group_id)?;
     broker.with_replica_manager(cx, |replicas, _, _, env| {
@@ -124,7 +124,7 @@ fn commit_offsets(
     request: &TxnOffsetCommitRequest,
     guard: Option<VerificationGuard>,
 ) -> Result<(), ErrorCode> {
-    let producer = (request.producer_id.0, request.producer_epoch);
+    let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
     let committer = CommittingMember {
         member: Arc::from(request.member_id.as_str()),
         instance: request.group_instance_id.as_deref().map(Arc::from),

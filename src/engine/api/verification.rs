@@ -93,8 +93,8 @@ impl Broker {
         let verification = &pending.verification;
         let request = AddPartitionsToTxnRequest {
             transactional_id: Arc::clone(&verification.id),
-            producer_id: verification.producer.0,
-            producer_epoch: verification.producer.1,
+            producer_id: verification.producer.id,
+            producer_epoch: verification.producer.epoch,
             verify_only: !verification.adds_partitions,
             partitions: verification.partitions.iter().map(|(name, _, _)| name.clone()).collect(),
         };

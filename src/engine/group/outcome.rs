@@ -11,6 +11,7 @@ use bytes::Bytes;
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::ProducerIdAndEpoch;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -73,7 +74,7 @@ pub struct GroupOperationResult {
     /// The records to append.
     pub records: Vec<GroupRecord>,
     /// The producer and epoch of the transaction that contains the records, if there is one.
-    pub producer: Option<(i64, i16)>,
+    pub producer: Option<ProducerIdAndEpoch>,
     /// What follows when the records are committed; at once if there are none.
     pub follow_ups: Vec<GroupWriteFollowUp>,
     /// Even without records, `follow_ups` wait for the commit of earlier writes, whose state their

@@ -42,7 +42,7 @@ use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::ids::{PartitionId, ProducerIdAndEpoch};
 use kafkarium_protocol::peer::TxnMarker;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -249,7 +249,7 @@ impl GroupShard {
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         records: Vec<GroupRecord>,
-        producer: Option<(i64, i16)>,
+        producer: Option<ProducerIdAndEpoch>,
     ) -> Result<i64, ErrorCode> {
         let limit = context
             .replicas
@@ -265,7 +265,7 @@ impl GroupShard {
             records: records.clone(),
         };
         match producer {
-            Some((producer_id, _)) => self.apply_uncommitted(end, in_transaction(producer_id, end)),
+            Some(producer) => self.apply_uncommitted(end, in_transaction(producer.id, end)),
             None if cx.has_mutant(Mutant::StagedOffsetWins)
                 && records.iter().all(is_offset_commit) =>
             {
@@ -977,13 +977,15 @@ fn classic_env<'a>(cx: &Ctx, context: &CoordinatorContext<'a>) -> ClassicGroupEn
 /// Splits records into batches that the log accepts: one, or more if one would be too large.
 fn build_batches(
     records: &[GroupRecord],
-    producer: Option<(i64, i16)>,
+    producer: Option<ProducerIdAndEpoch>,
     wall_ms: i64,
     limit: usize,
 ) -> Result<Vec<Batch>, ErrorCode> {
     let mut batches = Vec::new();
     let empty = match producer {
-        Some((id, epoch)) => BatchBuilder::new().with_producer(id, epoch, -1).mark_transactional(),
+        Some(ProducerIdAndEpoch { id, epoch }) => {
+            BatchBuilder::new().with_producer(id, epoch, -1).mark_transactional()
+        }
         None => BatchBuilder::new(),
     };
     let mut builder = empty.clone();

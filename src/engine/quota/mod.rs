@@ -28,7 +28,7 @@ pub mod limit;
 pub(crate) mod mutations;
 pub mod rate;
 
-use crate::io::{Ctx, Effect, RequestToken};
+use crate::io::{Ctx, Effect, RequestKey, RequestToken};
 use crate::observe::EventKind;
 use crate::quota::limit::{ONE, QuotaLimit, QuotaType};
 use bytes::Bytes;
@@ -179,7 +179,7 @@ impl QuotaManager {
     pub(crate) fn on_request(
         &mut self,
         now: Instant,
-        (token, connection): (RequestToken, ConnectionId),
+        RequestKey { connection, token }: RequestKey,
         user: &str,
         header: &RequestHeader,
         request: &mut Request,

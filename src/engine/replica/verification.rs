@@ -17,7 +17,7 @@ use crate::txn::metadata::TopicPartition;
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::ids::{PartitionId, ProducerIdAndEpoch, TopicId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -127,10 +127,10 @@ impl ReplicaManager {
     pub(crate) fn check_offsets_verified(
         &mut self,
         id: PartitionId,
-        producer: (i64, i16),
+        producer: ProducerIdAndEpoch,
         guard: Option<VerificationGuard>,
     ) -> Result<(), ErrorCode> {
-        let (producer_id, epoch) = producer;
+        let ProducerIdAndEpoch { id: producer_id, epoch } = producer;
         let replica = self.replica_mut(id).ok_or(ErrorCode::NotCoordinator)?;
         if replica.log.has_open_transaction(producer_id, epoch) {
             return Ok(());
@@ -192,7 +192,8 @@ impl ReplicaManager {
                 if replica.log.has_open_transaction(header.producer_id, header.producer_epoch) {
                     continue;
                 }
-                let batch_producer = (header.producer_id, header.producer_epoch);
+                let batch_producer =
+                    ProducerIdAndEpoch { id: header.producer_id, epoch: header.producer_epoch };
                 if *producer.get_or_insert(batch_producer) != batch_producer {
                     // A second producer in one request is refused at its append.
                     continue;
@@ -226,7 +227,7 @@ impl ReplicaManager {
     /// previous transaction may have ended them. Only the next response counts, so the new guards
     /// are as safe as the old ones.
     pub(crate) fn renew_verification_guards(&mut self, request: &mut TxnVerificationRequest) {
-        let (producer_id, epoch) = request.producer;
+        let ProducerIdAndEpoch { id: producer_id, epoch } = request.producer;
         for (_, id, guard) in &mut request.partitions {
             if let Some(replica) = self.replica_mut(*id).filter(|replica| replica.is_leader()) {
                 *guard = replica.begin_verification(producer_id, epoch, request.adds_partitions);
@@ -242,7 +243,7 @@ impl ReplicaManager {
         env: &ReplicaManagerContext,
         id: PartitionId,
         transactional_id: &str,
-        producer: (i64, i16),
+        producer: ProducerIdAndEpoch,
         adds_partitions: bool,
     ) -> Option<TxnVerificationRequest> {
         if (!adds_partitions && !is_enabled(env))
@@ -254,7 +255,7 @@ impl ReplicaManager {
         }
 
         let replica = self.replica_mut(id).expect("just found");
-        let (producer_id, epoch) = producer;
+        let ProducerIdAndEpoch { id: producer_id, epoch } = producer;
         if replica.log.has_open_transaction(producer_id, epoch) {
             return None;
         }
@@ -304,7 +305,7 @@ pub(crate) struct TxnVerificationRequest {
     /// The transactional id.
     pub id: Arc<str>,
     /// Producer and epoch.
-    pub producer: (i64, i16),
+    pub producer: ProducerIdAndEpoch,
     /// Whether to add the partitions to the transaction; otherwise only verifies them.
     pub adds_partitions: bool,
     /// The partitions, with their guards.

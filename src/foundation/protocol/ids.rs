@@ -96,6 +96,14 @@ pub struct DirectoryId(pub Uuid);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
+/// One incarnation of an idempotent or transactional producer (KIP-98). A higher epoch fences the
+/// lower ones with the same id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ProducerIdAndEpoch {
+    pub id: i64,
+    pub epoch: i16,
+}
+
 /// The number of one of a broker's log directories (`log.dirs`), from 1. The first one also has the
 /// metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

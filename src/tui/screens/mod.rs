@@ -39,12 +39,13 @@ use super::selection::SelectedItem;
 use super::update::toasts::dismiss_notices;
 use crate::input::KeyEvent;
 use kafkarium_view::{ClusterView, ViewRequest};
+use ratatui::layout::Position;
 
 /// A press of the mouse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MouseClick {
     /// Column and row.
-    pub at: (u16, u16),
+    pub at: Position,
     /// It is the second one there.
     pub is_double: bool,
 }
@@ -53,7 +54,7 @@ pub struct MouseClick {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MouseWheel {
     /// Column and row.
-    pub at: (u16, u16),
+    pub at: Position,
     /// Upwards.
     pub is_up: bool,
     /// While `Ctrl` is held.

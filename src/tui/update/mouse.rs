@@ -25,7 +25,7 @@ const WHEEL_LINES: usize = 3;
 const DOUBLE_CLICK_MS: u64 = 400;
 
 pub(super) fn on_mouse(model: &mut Model, mouse: MouseEvent) -> Vec<Cmd> {
-    let at = (mouse.column, mouse.row);
+    let at = Position::new(mouse.column, mouse.row);
     match mouse.kind {
         MouseEventKind::ScrollUp | MouseEventKind::ScrollDown => {
             let with_control = mouse.modifiers.contains(KeyModifiers::CONTROL);
@@ -61,18 +61,18 @@ fn on_wheel(model: &mut Model, wheel: MouseWheel) -> Vec<Cmd> {
         None => {}
     }
 
-    match (regions_of(model).list_at(wheel.at.into()), model.layout()) {
+    match (regions_of(model).list_at(wheel.at), model.layout()) {
         (Some(list), _) => list_input::move_in(model, list, wheel.to_selection_move()),
         (None, Some(frame)) => (model.screen_spec().on_wheel)(model, frame, wheel),
         (None, None) => Vec::new(),
     }
 }
 
-fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
+fn on_drag(model: &mut Model, at: Position) -> Vec<Cmd> {
     if model.overlays.is_empty()
         && let Some(axis) = model.drag_axis
     {
-        return go_to_nearest_event(model, &axis, at.0);
+        return go_to_nearest_event(model, &axis, at.x);
     }
 
     // The pointer may leave the scrollbar on which it was pressed.
@@ -80,22 +80,22 @@ fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     let regions = regions_of(model);
     match (regions.target_at(Position { x, y }), regions.list_at(Position { x, y })) {
         (Some(Target::Scrollbar), Some(list)) => {
-            list_input::jump_to_scrollbar_row(model, list, at.1)
+            list_input::jump_to_scrollbar_row(model, list, at.y)
         }
         _ => Vec::new(),
     }
 }
 
 /// Selects the item below the pointer, and lists its actions.
-fn on_right_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
+fn on_right_click(model: &mut Model, at: Position) -> Vec<Cmd> {
     let regions = regions_of(model);
     let is_on_item = matches!(
-        regions.target_at(at.into()),
+        regions.target_at(at),
         None | Some(Target::List(_) | Target::Table(_) | Target::Row(_))
     );
     if !is_on_item
         || !model.overlays.is_empty()
-        || !model.layout().is_some_and(|frame| frame.body.contains(at.into()))
+        || !model.layout().is_some_and(|frame| frame.body.contains(at))
     {
         return Vec::new();
     }
@@ -106,19 +106,19 @@ fn on_right_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
 }
 
 /// Notes a press of the left button, and whether it is the second one of a double click.
-fn register_click(model: &mut Model, at: (u16, u16)) -> MouseClick {
+fn register_click(model: &mut Model, at: Position) -> MouseClick {
     let is_again = |(at_ms, x, y): (u64, u16, u16)| {
-        (x, y) == at && model.now_ms.saturating_sub(at_ms) < DOUBLE_CLICK_MS
+        Position { x, y } == at && model.now_ms.saturating_sub(at_ms) < DOUBLE_CLICK_MS
     };
     let is_double = model.last_click.is_some_and(is_again);
-    model.last_click = if is_double { None } else { Some((model.now_ms, at.0, at.1)) };
+    model.last_click = if is_double { None } else { Some((model.now_ms, at.x, at.y)) };
     model.drag_axis = None;
     MouseClick { at, is_double }
 }
 
 /// Handles a click of the left button by the topmost region at its place.
 fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd> {
-    let target = regions.target_at(click.at.into());
+    let target = regions.target_at(click.at);
 
     // The second click of a double click must not confirm a kill, or act on a dialog that the first
     // has opened.
@@ -137,7 +137,7 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
         model.filter_input = None;
     }
 
-    match (target, regions.list_at(click.at.into())) {
+    match (target, regions.list_at(click.at)) {
         (Some(Target::Key(key)), _) => on_key_click(model, key),
         (Some(Target::ScreenKey(name)), _) => {
             model.overlays.clear();
@@ -163,10 +163,10 @@ fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd>
             list_input::select_row(model, list, list.selected)
         }
         (Some(Target::Scrollbar), Some(list)) => {
-            list_input::jump_to_scrollbar_row(model, list, click.at.1)
+            list_input::jump_to_scrollbar_row(model, list, click.at.y)
         }
         (Some(Target::Heading(order)), list) => {
-            if let Some(list) = list.or(regions.table_at(click.at.into())) {
+            if let Some(list) = list.or(regions.table_at(click.at)) {
                 list_input::sort_by(model, list, order.clone());
             }
             Vec::new()
@@ -214,7 +214,7 @@ fn on_click_beside_dialog(model: &mut Model) -> Vec<Cmd> {
 
 /// A click outside of all regions: on the timeline, the headline, or a picture of the screen.
 fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
-    let MouseClick { at: (x, y), is_double } = click;
+    let MouseClick { at: Position { x, y }, is_double } = click;
     let view = Arc::clone(&model.view);
     let Some(frame) =
         model.layout().filter(|frame| y < frame.message.y && !model.shows_welcome_page())

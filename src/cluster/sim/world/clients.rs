@@ -20,7 +20,7 @@ use kafkarium_client::{
 use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_command::client_faults::matches_id;
 use kafkarium_engine::injection::InjectedError;
-use kafkarium_engine::io::{Input, RequestToken};
+use kafkarium_engine::io::{Input, RequestKey, RequestToken};
 use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_observer::client_errors::CERTIFICATE_EXPIRED;
 use kafkarium_observer::messages::{InFlightMessageKey, RpcDirection};
@@ -240,7 +240,7 @@ impl World {
         };
         let request = if self.uses_codec { request_round_trip(&header, &request) } else { request };
         if client != ADMIN_CLIENT {
-            self.count_request(broker, (connection, token), &header, &request);
+            self.count_request(broker, RequestKey { connection, token }, &header, &request);
         }
 
         // Every simulated client is one of this program.
@@ -267,7 +267,7 @@ impl World {
             error = chosen.as_ref().map(InjectedError::from);
         }
 
-        let input = Input::from_request((token, connection), header, request, error);
+        let input = Input::from_request(RequestKey { connection, token }, header, request, error);
         let outcome = self.step_broker(broker, incarnation, input, label);
         self.record_request_time(broker, connection);
         outcome
@@ -279,7 +279,7 @@ impl World {
         let Some(pending) = self.pending_requests.remove(&token) else { return };
         let SimUnansweredRequest { client, connection, attempt, broker, header, producer } =
             pending;
-        self.count_response(broker, (connection, token), Some(&response));
+        self.count_response(broker, RequestKey { connection, token }, Some(&response));
         let key =
             self.record_response_sent((client, connection, attempt), broker, &header, &response);
 

@@ -36,7 +36,9 @@ use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::committed_events::CommittedEventFilter;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, WriteAndEventSequences};
+use kafkarium_engine::io::{
+    Ctx, Effect, Input, LogReader, RequestKey, RequestToken, WriteAndEventSequences,
+};
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_faults::{
     BrokerExit, DiskFault, Fault, FaultEdit, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable,
@@ -541,7 +543,11 @@ impl World {
                 Effect::Respond { token, response } => self.send_response(token, response),
                 Effect::NoResponse { token } => {
                     if let Some(pending) = self.pending_requests.remove(&token) {
-                        self.count_response(id, (pending.connection, token), None);
+                        self.count_response(
+                            id,
+                            RequestKey { connection: pending.connection, token },
+                            None,
+                        );
                     }
                 }
                 Effect::CloseConnection(connection) => self.close_connection(connection),

@@ -7,7 +7,7 @@
 use super::{World, wall_time};
 use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::ClientRequestCounts;
-use kafkarium_engine::io::RequestToken;
+use kafkarium_engine::io::RequestKey;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
 use kafkarium_observer::client_errors::ClientErrorLog;
@@ -54,7 +54,7 @@ impl World {
     pub(super) fn count_request(
         &mut self,
         broker: BrokerId,
-        key: (ConnectionId, RequestToken),
+        key: RequestKey,
         header: &RequestHeader,
         request: &Request,
     ) {
@@ -73,7 +73,7 @@ impl World {
     pub(super) fn count_response(
         &mut self,
         broker: BrokerId,
-        key: (ConnectionId, RequestToken),
+        key: RequestKey,
         response: Option<&Response>,
     ) {
         let Some(running) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else {
@@ -83,9 +83,12 @@ impl World {
             self.traffic.subscriptions.on_offsets_deleted(running);
         }
         self.traffic.counters.on_response(key, response, running.metadata_image(), self.now);
-        for error in
-            self.traffic.counters.errors_in(key.0, broker, response, running.metadata_image())
-        {
+        for error in self.traffic.counters.errors_in(
+            key.connection,
+            broker,
+            response,
+            running.metadata_image(),
+        ) {
             self.traffic.errors.record(error, self.now);
         }
     }

@@ -7,6 +7,7 @@
 //! With transaction version 2, every end of a transaction raises the producer epoch.
 
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::ProducerIdAndEpoch;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -328,13 +329,13 @@ impl TransactionMetadata {
     /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED` or `CONCURRENT_TRANSACTIONS`.
     pub(crate) fn add_partitions(
         &self,
-        (producer_id, producer_epoch): (i64, i16),
+        producer: ProducerIdAndEpoch,
         partitions: &BTreeSet<TopicPartition>,
         client_version: i16,
         now_ms: i64,
     ) -> Result<Option<TransactionMetadata>, ErrorCode> {
         self.check_not_prepared()?;
-        self.check_producer(producer_id, producer_epoch)?;
+        self.check_producer(producer.id, producer.epoch)?;
         let is_open = self.status == TransactionStatus::Ongoing;
         if is_open && partitions.is_subset(&self.partitions) {
             return Ok(None);
@@ -358,10 +359,10 @@ impl TransactionMetadata {
     /// As [`TransactionMetadata::add_partitions`].
     pub(crate) fn verify_partition(
         &self,
-        (producer_id, producer_epoch): (i64, i16),
+        producer: ProducerIdAndEpoch,
         partition: &TopicPartition,
     ) -> Result<(), ErrorCode> {
-        self.check_producer(producer_id, producer_epoch)?;
+        self.check_producer(producer.id, producer.epoch)?;
         if self.partitions.contains(partition) {
             Ok(())
         } else {

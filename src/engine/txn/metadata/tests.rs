@@ -19,13 +19,17 @@ fn ready_state(epoch: i16) -> TransactionMetadata {
 
 fn open_state(epoch: i16) -> TransactionMetadata {
     ready_state(epoch)
-        .add_partitions((7, epoch), &BTreeSet::from([partition(0)]), 0, NOW)
+        .add_partitions(producer(7, epoch), &BTreeSet::from([partition(0)]), 0, NOW)
         .expect("it may")
         .expect("a beginning")
 }
 
 fn end(epoch: i16, commits: bool, client_version: i16) -> EndTxnParams {
     EndTxnParams { producer_id: 7, producer_epoch: epoch, commits, client_version }
+}
+
+fn producer(id: i64, epoch: i16) -> ProducerIdAndEpoch {
+    ProducerIdAndEpoch { id, epoch }
 }
 
 fn init(expected: Option<(i64, i16)>) -> InitProducerParams {
@@ -45,7 +49,7 @@ fn each_incarnation_of_a_producer_has_its_own_epoch() {
         panic!("ready")
     };
     assert_eq!(second.producer_epoch, 1);
-    let refused = second.add_partitions((7, 0), &BTreeSet::from([partition(0)]), 0, NOW);
+    let refused = second.add_partitions(producer(7, 0), &BTreeSet::from([partition(0)]), 0, NOW);
     assert_eq!(refused, Err(ErrorCode::ProducerFenced), "the life before");
     assert_eq!(second.end_txn(end(0, true, 0), NOW, &mut no_id), Err(ErrorCode::ProducerFenced));
 }
@@ -119,7 +123,7 @@ fn used_up_epochs_lead_to_another_producer_id() {
         "markers are the old producer's"
     );
     assert_eq!(prepared.next_id_and_epoch(), (9, 0));
-    let next = prepared.add_partitions((9, 0), &BTreeSet::from([partition(1)]), 2, NOW);
+    let next = prepared.add_partitions(producer(9, 0), &BTreeSet::from([partition(1)]), 2, NOW);
     assert_eq!(
         next,
         Err(ErrorCode::ConcurrentTransactions),
@@ -157,7 +161,7 @@ fn version_one_ends_once_and_only_as_it_was_decided() {
         prepared.end_txn(end(0, false, 0), NOW, &mut no_id),
         Err(ErrorCode::InvalidTxnState)
     );
-    let more = prepared.add_partitions((7, 0), &BTreeSet::from([partition(1)]), 0, NOW);
+    let more = prepared.add_partitions(producer(7, 0), &BTreeSet::from([partition(1)]), 0, NOW);
     assert_eq!(more, Err(ErrorCode::ConcurrentTransactions));
     let complete = prepared.complete(NOW);
     assert_eq!(complete.end_txn(end(0, true, 0), NOW, &mut no_id), Ok(EndTxnOutcome::AlreadyEnded));
@@ -193,7 +197,7 @@ fn version_two_bumps_at_each_end_and_knows_a_repetition() {
         prepared.end_txn(end(1, false, 2), NOW, &mut no_id),
         Err(ErrorCode::ConcurrentTransactions)
     );
-    let more = prepared.add_partitions((7, 1), &BTreeSet::from([partition(1)]), 2, NOW);
+    let more = prepared.add_partitions(producer(7, 1), &BTreeSet::from([partition(1)]), 2, NOW);
     assert_eq!(more, Err(ErrorCode::ConcurrentTransactions));
     let committed = prepared.complete(NOW);
     let aborted =
@@ -236,16 +240,22 @@ fn version_two_bumps_at_each_end_and_knows_a_repetition() {
 fn partitions_are_added_once_and_verified_one_by_one() {
     let state = open_state(0);
     assert_eq!((state.started_at_ms, state.status), (NOW, TransactionStatus::Ongoing));
-    assert_eq!(state.add_partitions((7, 0), &BTreeSet::from([partition(0)]), 0, NOW + 5), Ok(None));
+    assert_eq!(
+        state.add_partitions(producer(7, 0), &BTreeSet::from([partition(0)]), 0, NOW + 5),
+        Ok(None)
+    );
     let more = state
-        .add_partitions((7, 0), &BTreeSet::from([partition(1)]), 0, NOW + 5)
+        .add_partitions(producer(7, 0), &BTreeSet::from([partition(1)]), 0, NOW + 5)
         .expect("it may")
         .expect("one more");
     assert_eq!((more.started_at_ms, more.partitions.len()), (NOW, 2));
-    assert_eq!(state.verify_partition((7, 0), &partition(0)), Ok(()));
-    assert_eq!(state.verify_partition((7, 0), &partition(1)), Err(ErrorCode::TransactionAbortable));
+    assert_eq!(state.verify_partition(producer(7, 0), &partition(0)), Ok(()));
     assert_eq!(
-        state.verify_partition((8, 0), &partition(0)),
+        state.verify_partition(producer(7, 0), &partition(1)),
+        Err(ErrorCode::TransactionAbortable)
+    );
+    assert_eq!(
+        state.verify_partition(producer(8, 0), &partition(0)),
         Err(ErrorCode::InvalidProducerIdMapping)
     );
 }

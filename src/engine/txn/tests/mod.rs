@@ -16,18 +16,12 @@ use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnT
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::ProducerIdAndEpoch;
 use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use world::{FAKE_PEER, World};
 
 const ID: &str = "payments";
-
-/// A producer with the id and epoch from the coordinator.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct ProducerIdAndEpoch {
-    id: i64,
-    epoch: i16,
-}
 
 fn transactional_id() -> m::TransactionalId {
     m::TransactionalId(to_str_bytes(ID))

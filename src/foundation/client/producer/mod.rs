@@ -26,7 +26,7 @@ use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, ProducerIdAndEpoch};
 use kafkarium_protocol::records::{self, BatchBuilder, Compression};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -146,7 +146,7 @@ struct PartitionSendQueue {
     /// The last error of the sealed batch.
     last_error: Option<ErrorCode>,
     /// The producer id and epoch of the sequences: another one starts at 0.
-    producer: Option<(i64, i16)>,
+    producer: Option<ProducerIdAndEpoch>,
     next_sequence: i32,
     /// The largest batch, in bytes, once the partition's leader has found one too large.
     batch_bytes_max: Option<usize>,
@@ -190,8 +190,9 @@ impl PartitionSendQueue {
     }
 
     /// Rewrites the sealed batch as the first one of the producer's next epoch.
-    fn reset_sequence(&mut self, producer: Option<(i64, i16)>) {
-        let (Some(sealed), Some((producer_id, producer_epoch))) = (&mut self.sealed, producer)
+    fn reset_sequence(&mut self, producer: Option<ProducerIdAndEpoch>) {
+        let (Some(sealed), Some(ProducerIdAndEpoch { id: producer_id, epoch: producer_epoch })) =
+            (&mut self.sealed, producer)
         else {
             return;
         };
@@ -226,7 +227,7 @@ pub struct Producer {
     calls: InFlightRequests<ProducerRequestKind>,
     last_record: u64,
     round_robin: i32,
-    producer: Option<(i64, i16)>,
+    producer: Option<ProducerIdAndEpoch>,
     /// Why it has no id.
     init_error: Option<ErrorCode>,
     needs_metadata: bool,
@@ -474,7 +475,9 @@ impl Producer {
     /// It is unknown which sequences were written: the next batch of each partition starts a new
     /// one.
     fn bump_epoch(&mut self) {
-        let next = |(id, epoch): (i64, i16)| epoch.checked_add(1).map(|epoch| (id, epoch));
+        let next = |producer: ProducerIdAndEpoch| {
+            Some(ProducerIdAndEpoch { epoch: producer.epoch.checked_add(1)?, ..producer })
+        };
         self.producer = self.producer.and_then(next);
     }
 
@@ -595,7 +598,7 @@ impl Producer {
                 queue.next_sequence = 0;
             }
             let mut builder = BatchBuilder::new().with_compression(self.options.compression);
-            if let Some((id, epoch)) = self.producer {
+            if let Some(ProducerIdAndEpoch { id, epoch }) = self.producer {
                 builder = builder.with_producer(id, epoch, queue.next_sequence);
             }
 
@@ -867,7 +870,10 @@ impl Client for Producer {
                 match *response {
                     Response::InitProducerId(given) if given.error_code == 0 => {
                         self.init_error = None;
-                        self.producer = Some((given.producer_id.0, given.producer_epoch));
+                        self.producer = Some(ProducerIdAndEpoch {
+                            id: given.producer_id.0,
+                            epoch: given.producer_epoch,
+                        });
                     }
                     Response::InitProducerId(given) => {
                         self.on_producer_id_error(now_ms, ErrorCode::from_code(given.error_code))

@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, ProducerIdAndEpoch};
 use std::collections::BTreeMap;
 
 impl TransactionalProducer {
@@ -43,7 +43,7 @@ impl TransactionalProducer {
         &mut self,
         now_ms: u64,
         coordinator: BrokerId,
-        producer: (i64, i16),
+        producer: ProducerIdAndEpoch,
         output: &mut ClientStateMachineOutput,
     ) {
         if self.defer_if_blocked(&TransactionalProducerRequestKind::AddPartitions, now_ms, output) {
@@ -57,8 +57,8 @@ impl TransactionalProducer {
 
         let request = AddPartitionsToTxnRequest::default()
             .with_v3_and_below_transactional_id(self.transactional_id())
-            .with_v3_and_below_producer_id(ProducerId(producer.0))
-            .with_v3_and_below_producer_epoch(producer.1)
+            .with_v3_and_below_producer_id(ProducerId(producer.id))
+            .with_v3_and_below_producer_epoch(producer.epoch)
             .with_v3_and_below_topics(
                 topics
                     .into_iter()
@@ -83,7 +83,7 @@ impl TransactionalProducer {
         &mut self,
         now_ms: u64,
         coordinator: BrokerId,
-        producer: (i64, i16),
+        producer: ProducerIdAndEpoch,
         output: &mut ClientStateMachineOutput,
     ) {
         if self.defer_if_blocked(&TransactionalProducerRequestKind::AddOffsets, now_ms, output) {
@@ -95,8 +95,8 @@ impl TransactionalProducer {
             offsets.map(|offsets| offsets.group.clone()).expect("the transaction has offsets");
         let request = AddOffsetsToTxnRequest::default()
             .with_transactional_id(self.transactional_id())
-            .with_producer_id(ProducerId(producer.0))
-            .with_producer_epoch(producer.1)
+            .with_producer_id(ProducerId(producer.id))
+            .with_producer_epoch(producer.epoch)
             .with_group_id(GroupId(StrBytes::from_string(group)));
         self.send_request(
             output,

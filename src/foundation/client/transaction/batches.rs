@@ -10,6 +10,7 @@ use super::{
 };
 use crate::metadata::TopicPartition;
 use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::ids::ProducerIdAndEpoch;
 use std::collections::BTreeMap;
 
 impl TransactionalProducer {
@@ -63,7 +64,7 @@ impl TransactionalProducer {
 /// The batches with a producer id and epoch, and sequence numbers from the first one on.
 pub(super) fn with_producer_and_sequences(
     raw_batches: &BTreeMap<TopicPartition, Vec<Batch>>,
-    (id, epoch): (i64, i16),
+    ProducerIdAndEpoch { id, epoch }: ProducerIdAndEpoch,
 ) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
     let mut parts = BTreeMap::new();
     for (partition, batches) in raw_batches {

@@ -34,7 +34,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, ProducerIdAndEpoch};
 use kafkarium_protocol::records::BatchBuilder;
 use std::collections::BTreeMap;
 
@@ -190,7 +190,7 @@ pub struct TransactionalProducer {
     coordinator: Option<BrokerId>,
     /// The coordinator of the group in the transaction.
     group_coordinator: Option<BrokerId>,
-    producer: Option<(i64, i16)>,
+    producer: Option<ProducerIdAndEpoch>,
     active: Option<ProducerTransactionProgress>,
     calls: InFlightRequests<TransactionalProducerRequestKind>,
     needs_metadata: bool,
@@ -302,7 +302,7 @@ impl TransactionalProducer {
         &mut self,
         now_ms: u64,
         output: &mut ClientStateMachineOutput,
-    ) -> Option<(BrokerId, (i64, i16))> {
+    ) -> Option<(BrokerId, ProducerIdAndEpoch)> {
         if let (Some(coordinator), Some(producer)) = (self.coordinator, self.producer) {
             return Some((coordinator, producer));
         }
@@ -389,8 +389,8 @@ impl TransactionalProducer {
 
         let request = EndTxnRequest::default()
             .with_transactional_id(self.transactional_id())
-            .with_producer_id(ProducerId(producer.0))
-            .with_producer_epoch(producer.1)
+            .with_producer_id(ProducerId(producer.id))
+            .with_producer_epoch(producer.epoch)
             .with_committed(commits);
         self.send_request(
             output,
@@ -451,7 +451,7 @@ impl TransactionalProducer {
     fn send_offsets(
         &mut self,
         now_ms: u64,
-        producer: (i64, i16),
+        producer: ProducerIdAndEpoch,
         output: &mut ClientStateMachineOutput,
     ) {
         if self.has_in_flight(&TransactionalProducerRequestKind::Offsets)
@@ -494,8 +494,8 @@ impl TransactionalProducer {
         let request = TxnOffsetCommitRequest::default()
             .with_transactional_id(self.transactional_id())
             .with_group_id(GroupId(text(&offsets.group)))
-            .with_producer_id(ProducerId(producer.0))
-            .with_producer_epoch(producer.1)
+            .with_producer_id(ProducerId(producer.id))
+            .with_producer_epoch(producer.epoch)
             .with_generation_id(offsets.generation)
             .with_member_id(text(&offsets.member_id))
             .with_group_instance_id(offsets.instance_id.as_deref().map(text))
@@ -692,7 +692,8 @@ impl TransactionalProducer {
         };
 
         // The response of version 1 has no new epoch: the producer requests one.
-        self.producer = (producer_id >= 0).then_some((producer_id, producer_epoch));
+        self.producer = (producer_id >= 0)
+            .then_some(ProducerIdAndEpoch { id: producer_id, epoch: producer_epoch });
         self.finish_with_outcome(outcome);
     }
 
@@ -721,7 +722,10 @@ impl TransactionalProducer {
             (TransactionalProducerRequestKind::ProducerId, Response::InitProducerId(given)) => {
                 match ErrorCode::from_code(given.error_code) {
                     ErrorCode::None => {
-                        self.producer = Some((given.producer_id.0, given.producer_epoch))
+                        self.producer = Some(ProducerIdAndEpoch {
+                            id: given.producer_id.0,
+                            epoch: given.producer_epoch,
+                        })
                     }
                     error => {
                         self.on_coordinator_error(now_ms, error);
@@ -841,7 +845,7 @@ impl Client for TransactionalProducer {
 /// One batch for each partition, each the first of the producer epoch there.
 fn build_batches(
     records: &[ProducerRecord],
-    (id, epoch): (i64, i16),
+    ProducerIdAndEpoch { id, epoch }: ProducerIdAndEpoch,
 ) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
     let mut builders: BTreeMap<TopicPartition, BatchBuilder> = BTreeMap::new();
     for record in records {

@@ -26,6 +26,7 @@ use crate::update::{changes, press_key};
 use crate::widgets::controller_row;
 use kafkarium_command::DEMO_TOPICS;
 use kafkarium_view::{PartitionName, PartitionRow, PartitionRowOrder};
+use ratatui::layout::Position;
 use std::sync::Arc;
 
 /// The topic of the demo workload that the manual uses.
@@ -263,17 +264,17 @@ pub(super) fn on_click(
     click: MouseClick,
 ) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
-    let (x, y) = click.at;
+    let Position { x, y } = click.at;
     let layout = ClusterLayout::new(model, &view, frame);
-    let is_below_table = layout.scene.contains(click.at.into());
+    let is_below_table = layout.scene.contains(click.at);
     let scene = match model.scene(&view, frame) {
         None if is_below_table => scene::below_table(model, &view, layout.scene),
         scene => scene,
     };
 
-    if scene.is_some() || layout.brokers.union(layout.controllers).contains(click.at.into()) {
+    if scene.is_some() || layout.brokers.union(layout.controllers).contains(click.at) {
         let broker = match scene {
-            Some(scene) => scene.broker_at(click.at.into()),
+            Some(scene) => scene.broker_at(click.at),
             None if y < layout.brokers.y => {
                 controller_row::controller_at(layout.controllers, &view, x)
             }
@@ -289,7 +290,7 @@ pub(super) fn on_click(
         });
     }
 
-    if !layout.table.contains(click.at.into()) {
+    if !layout.table.contains(click.at) {
         return None;
     }
     let mut visible = layout.visible_rows(model.cluster.list.first, view.rows.total);

@@ -25,6 +25,7 @@ use crate::update::toasts::dismiss_notices;
 use kafkarium_command::values::format_link_end;
 use kafkarium_faults::CLIENTS;
 use kafkarium_view::{BrokerCard, BrokerId, FaultKind};
+use ratatui::layout::Position;
 
 /// The next pane, or the one before.
 pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
@@ -286,11 +287,11 @@ fn select_link_broker(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The pane of links or of the broker, if a cell is in it.
-fn pane_at(panels: FaultsLayout, at: (u16, u16)) -> Option<FaultsPane> {
-    let is_in_links = panels.links.union(panels.link).contains(at.into());
+fn pane_at(panels: FaultsLayout, at: Position) -> Option<FaultsPane> {
+    let is_in_links = panels.links.union(panels.link).contains(at);
     is_in_links
         .then_some(FaultsPane::Links)
-        .or(panels.broker.contains(at.into()).then_some(FaultsPane::Broker))
+        .or(panels.broker.contains(at).then_some(FaultsPane::Broker))
 }
 
 /// A click selects; a double click opens.
@@ -306,7 +307,7 @@ pub(super) fn on_click(
     }
 
     let link =
-        LinkMatrixLayout::new(model, &model.view, panels.links).link_at(click.at.0, click.at.1);
+        LinkMatrixLayout::new(model, &model.view, panels.links).link_at(click.at.x, click.at.y);
     let Some((from, to)) = link else { return Some(Vec::new()) };
     if link == selected_endpoints(model) {
         return Some(Vec::new());

@@ -449,25 +449,25 @@ pub(super) fn on_click(
     let lesson = view.lesson.as_ref()?;
     if let Some(page) = PageText::of(model) {
         let scene = picture::placed_scene(model, &view, page.layout);
-        if let Some(broker) = scene.and_then(|scene| scene.broker_at(click.at.into()))
+        if let Some(broker) = scene.and_then(|scene| scene.broker_at(click.at))
             && selects_brokers(model)
         {
             model.cluster.broker = Some(broker);
             return Some(changes::request_broker_forecast(model));
         }
-        return Some(match page.choice_at(click.at.into()) {
+        return Some(match page.choice_at(click.at) {
             Some(choice) if awaits_answer(lesson) => choose_answer(model, lesson, choice),
             _ => Vec::new(),
         });
     }
 
     let area = LessonLayout::new(model, frame, lesson).text;
-    if !awaits_answer(lesson) || !area.contains(click.at.into()) {
+    if !awaits_answer(lesson) || !area.contains(click.at) {
         return Some(Vec::new());
     }
 
     let (text, _) = render_incident(model, lesson)?;
-    let row = model.learn.scroll + usize::from(click.at.1 - area.y);
+    let row = model.learn.scroll + usize::from(click.at.y - area.y);
     let choice = text.choices.iter().position(|(from, to)| (*from..*to).contains(&row));
     Some(choice.map(|choice| Cmd::Lesson(LessonReaderAction::Choose(choice))).into_iter().collect())
 }

@@ -273,7 +273,7 @@ pub(super) fn on_click(
 ) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let detail = view.partition_detail.as_deref()?;
-    match view::hit_test(model, detail, frame, click.at.into()) {
+    match view::hit_test(model, detail, frame, click.at) {
         PartitionClickTarget::Replica(broker) => {
             model.cluster.broker = Some(broker);
             Some(if click.is_double {

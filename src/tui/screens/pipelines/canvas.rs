@@ -115,10 +115,10 @@ impl PipelineNodeGrid {
     pub(super) fn node_at(
         &self,
         plan: &PipelineGraphLayout,
-        (x, y): (u16, u16),
+        at: Position,
     ) -> Option<SelectablePipelineNode> {
         let is_there = |slot: &&PipelineGraphPosition| {
-            self.box_area(slot).is_some_and(|cells| cells.contains(Position { x, y }))
+            self.box_area(slot).is_some_and(|cells| cells.contains(at))
         };
         plan.slots.iter().filter(|slot| slot.node.is_some()).find(is_there)?.node.clone()
     }

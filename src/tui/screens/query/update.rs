@@ -165,11 +165,11 @@ pub(super) fn on_click(
 ) -> Option<Vec<Cmd>> {
     let height = super::view::editor_height(model, frame);
     let query = model.query.as_mut()?;
-    if click.at.1 < frame.body.y {
+    if click.at.y < frame.body.y {
         return None;
     }
 
-    query.is_typing = click.at.1 < frame.body.y + height;
+    query.is_typing = click.at.y < frame.body.y + height;
     Some(Vec::new())
 }
 

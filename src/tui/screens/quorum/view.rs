@@ -200,17 +200,13 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
 }
 
 /// The voter whose card is at a place.
-pub(super) fn voter_at(
-    view: &ClusterView,
-    frame: ScreenLayout,
-    (x, y): (u16, u16),
-) -> Option<BrokerId> {
+pub(super) fn voter_at(view: &ClusterView, frame: ScreenLayout, at: Position) -> Option<BrokerId> {
     let quorum = view.quorum.as_ref()?;
     let area = layout(quorum, frame).cards;
-    if !area.contains(Position { x, y }) {
+    if !area.contains(at) {
         return None;
     }
-    let index = usize::from((x - area.x) / card_stride(quorum, area));
+    let index = usize::from((at.x - area.x) / card_stride(quorum, area));
     voters(quorum).nth(index).map(|replica| replica.broker)
 }
 

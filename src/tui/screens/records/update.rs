@@ -379,7 +379,7 @@ pub(super) fn on_click(
     click: MouseClick,
 ) -> Option<Vec<Cmd>> {
     let screen = model.records.as_mut()?;
-    if click.at.1 <= frame.body.y {
+    if click.at.y <= frame.body.y {
         return None;
     }
 

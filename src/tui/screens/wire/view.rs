@@ -23,7 +23,7 @@ use crate::widgets::panel::{Panel, inside};
 use kafkarium_view::{
     ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView, ViewTimeMode,
 };
-use ratatui::layout::Rect;
+use ratatui::layout::{Position, Rect};
 
 /// The rows of the panel for messages in flight, with its title.
 const IN_FLIGHT_ROWS: u16 = 3;
@@ -114,12 +114,12 @@ pub(super) fn hit_test(
     model: &Model,
     view: &ClusterView,
     frame: ScreenLayout,
-    (x, y): (u16, u16),
+    at: Position,
 ) -> WireScreenClickTarget {
     let Some(wire) = &view.wire else { return WireScreenClickTarget::Nothing };
     let panes = WireScreenLayout::new(model, view, wire, frame);
-    let is_in =
-        |pane: Option<(Rect, Rect)>| pane.filter(|(outside, _)| outside.contains((x, y).into()));
+    let Position { x, y } = at;
+    let is_in = |pane: Option<(Rect, Rect)>| pane.filter(|(outside, _)| outside.contains(at));
 
     if let Some((_, inside)) = is_in(panes.diagram) {
         return sequence_diagram::message_at(model, view, wire, inside, y)
