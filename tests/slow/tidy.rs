@@ -10,6 +10,10 @@ const COMMENT_COLUMNS_MAX: usize = 100;
 /// The limit for the code that rustfmt leaves alone: attributes, macros and long literals.
 const COLUMNS_MAX: usize = 160;
 
+/// The folders of `src`. The crates of each depend only on each other, and on earlier folders.
+const FOLDERS: [&str; 9] =
+    ["foundation", "interface", "clients", "tui", "engine", "storage", "cluster", "tools", "cli"];
+
 /// The folders of the command line. Each imports only those before it.
 const CLI_MODULES: [&str; 11] = [
     "exit", "common", "syntax", "remote", "hosting", "operate", "records", "learn", "run",
@@ -158,30 +162,68 @@ fn no_filter_ignores_its_argument() {
     assert_none("conditions that should be an `if`", &found);
 }
 
-/// A crate in this list can depend only on others in it, so none of them depends on the engine
-/// through another crate either.
+/// The `Cargo.toml` of a crate below `src`.
+struct Manifest {
+    /// The folder of `src` that has the crate.
+    folder: String,
+    /// Without `kafkarium-`, like the names of its dependencies.
+    name: String,
+    /// The project's crates that it or its tests use.
+    dependencies: Vec<String>,
+}
+
+fn manifests() -> Vec<Manifest> {
+    let mut manifests = Vec::new();
+    for (path, _) in rust_files("src").iter().filter(|(path, _)| path.ends_with("lib.rs")) {
+        let Ok(text) = fs::read_to_string(root().join(path).with_file_name("Cargo.toml")) else {
+            continue;
+        };
+        let names_after = |prefix| {
+            let rests = text.lines().filter_map(move |line| line.strip_prefix(prefix));
+            rests.filter_map(|rest| rest.split(['.', ' ', '"']).next()).map(str::to_owned)
+        };
+        manifests.push(Manifest {
+            folder: path.iter().nth(1).expect("a folder").to_string_lossy().into_owned(),
+            name: names_after("name = \"kafkarium-").next().expect("a name"),
+            dependencies: names_after("kafkarium-").collect(),
+        });
+    }
+    assert!(manifests.len() > FOLDERS.len(), "the crates were not found");
+    manifests
+}
+
 #[test]
-fn the_console_and_the_clients_do_not_depend_on_the_engine() {
-    let crates = [
-        "admin", "base", "client", "command", "faults", "http", "lessons", "net", "protocol",
-        "schemas", "sql", "tasks", "text", "tui", "view", "workload",
-    ];
+fn folders_depend_only_on_earlier_ones() {
+    let manifests = manifests();
+    let position = |name: &str| {
+        let folder = &manifests.iter().find(|one| one.name == name).expect("a crate").folder;
+        let position = FOLDERS.iter().position(|known| known == folder);
+        position.unwrap_or_else(|| panic!("`src/{folder}` is not in the list"))
+    };
+
     let mut found = Vec::new();
-    for name in crates {
-        let folders = ["src", "src/clients", "src/foundation", "src/interface", "src/tools"];
-        let manifest = folders
-            .iter()
-            .find_map(|folder| {
-                fs::read_to_string(root().join(folder).join(name).join("Cargo.toml")).ok()
-            })
-            .expect("a manifest");
-        let used = manifest
-            .lines()
-            .filter_map(|line| line.strip_prefix("kafkarium-")?.split(['.', ' ']).next());
-        found.extend(
-            used.filter(|used| !crates.contains(used))
-                .map(|used| format!("{name} depends on {used}")),
-        );
+    for Manifest { name, dependencies, .. } in &manifests {
+        let own = position(name);
+        let later = dependencies.iter().filter(|used| position(used) > own);
+        found.extend(later.map(|used| format!("{name} depends on {used}")));
+    }
+    assert_none("dependencies against the order of the folders", &found);
+}
+
+/// The order of the folders ensures the same for the console and the clients.
+#[test]
+fn http_and_sql_do_not_depend_on_the_engine() {
+    let before_engine = Vec::from_iter(FOLDERS.into_iter().take_while(|one| *one != "engine"));
+    let mut independent = manifests();
+    independent.retain(|one| {
+        before_engine.contains(&&*one.folder) || ["http", "sql"].contains(&&*one.name)
+    });
+
+    let mut found = Vec::new();
+    for Manifest { name, dependencies, .. } in &independent {
+        let others =
+            dependencies.iter().filter(|used| independent.iter().all(|one| one.name != **used));
+        found.extend(others.map(|used| format!("{name} depends on {used}")));
     }
     assert_none("dependencies on the engine or a host", &found);
 }
