@@ -6,8 +6,8 @@
 //! every broker, so the leader and the controller agree on `min.insync.replicas` (KIP-966).
 //!
 //! Not here: the definitions (`src/foundation/base/config_table.rs`), the static values
-//! (`src/foundation/base/static_config.rs`), which changes are allowed (`alter_configs`), and responses
-//! (`config_entries`).
+//! (`src/foundation/base/static_config.rs`), which changes are allowed (`alter_configs`), and
+//! responses (`config_entries`).
 
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;

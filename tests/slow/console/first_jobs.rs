@@ -119,7 +119,7 @@ fn wait_until_the_group_keeps_up(terminal: &mut PtyTerminal) {
     terminal.wait_until("the group keeps up", |terminal| {
         let text = terminal.text();
         let trends = ["grows", "lags", "catches up", "no commits"];
-        let row = text.lines().find(|row| row.contains("orders-app ") && row.contains("2 members"));
+        let row = text.lines().find(|row| row.contains("orders-app ") && row.contains(" lag "));
         row.is_some_and(|row| !trends.iter().any(|trend| row.contains(trend)))
     });
 }
