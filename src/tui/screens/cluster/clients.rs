@@ -154,10 +154,12 @@ fn columns<'a>(
         columns.push(Column::number("", |item| age_cell(view, *item)).at_least(AGE_CELLS));
     }
 
+    let shared_lag = highest_shared_lag(view, rows);
+
     // The column only reserves the least width. A chart takes all cells up to the end of the axis.
     let reserved = CHART_CELLS + PLAYHEAD_CELLS - 1;
     columns.push(Column::picture("", (reserved, reserved), move |pen, item, area| {
-        draw_chart(pen, view, *item, axis, area);
+        draw_chart(pen, view, *item, axis, shared_lag, area);
     }));
     columns
 }
@@ -227,12 +229,24 @@ fn age_cell<'a>(view: &ClusterView, item: ClientItem<'_>) -> Cell<'a> {
     Cell::new(text, ColorRole::Dim)
 }
 
+/// The top of the scale that the groups which do not keep up share, so that a higher bar is worse.
+fn highest_shared_lag(view: &ClusterView, rows: &[ClientItem<'_>]) -> u64 {
+    let charts = rows.iter().filter_map(|row| match row {
+        ClientItem::Group(group) if group.trend < GroupLagTrend::KeepsUp => {
+            view.client_activity.charts.get(&ChartSubject::Lag(Arc::clone(&group.row.name)))
+        }
+        _ => None,
+    });
+    charts.flatten().flatten().copied().max().unwrap_or(0)
+}
+
 /// Draws the columns of a row's chart from the start of `area` to the end of the axis.
 fn draw_chart(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     item: ClientItem<'_>,
     axis: TimeAxis,
+    shared_lag: u64,
     area: Rect,
 ) {
     let (subject, role) = match item {
@@ -255,6 +269,7 @@ fn draw_chart(
         ClientItem::Group(group) if group.trend >= GroupLagTrend::KeepsUp => {
             highest.max(values[values.len() / 2].saturating_mul(USUAL_LAG_FACTOR))
         }
+        ClientItem::Group(_) => shared_lag,
         _ => highest,
     };
 

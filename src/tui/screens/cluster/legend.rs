@@ -88,8 +88,24 @@ impl Legend {
     }
 }
 
-fn has_glyph(buffer: &Buffer, area: Rect, glyph: &str) -> bool {
-    area.intersection(buffer.area).positions().any(|at| buffer[at].symbol() == glyph)
+/// The different symbols in an area. Of ASCII, only the mark of an unknown state is one.
+fn glyphs_in(buffer: &Buffer, area: Rect) -> Vec<&str> {
+    let mut glyphs = Vec::new();
+    for row in area.intersection(buffer.area).rows() {
+        let cells = &buffer.content[buffer.index_of(row.x, row.y)..][..row.width.into()];
+        let mut previous = "";
+        for cell in cells {
+            let symbol = cell.symbol();
+            let is_glyph = matches!(symbol.as_bytes(), [b'?'] | [_, _, ..]);
+            if is_glyph && symbol != previous {
+                previous = symbol;
+                if !glyphs.contains(&symbol) {
+                    glyphs.push(symbol);
+                }
+            }
+        }
+    }
+    glyphs
 }
 
 /// Draws the legend, after the parts that it explains.
@@ -105,16 +121,21 @@ pub(super) fn draw(
         return;
     }
 
+    let in_table = glyphs_in(pen.buffer, layout.table);
+    let above_table = Rect { height: layout.table.y - layout.controllers.y, ..layout.controllers };
+    let in_brokers = glyphs_in(pen.buffer, above_table);
+
     let mut legend = Legend::default();
     // The sparklines of the brokers have the symbol of the bars too.
-    if has_glyph(pen.buffer, layout.table, glyphs::LAG) {
+    if in_table.contains(&glyphs::LAG) {
         legend.add(glyphs::LAG, ColorRole::Lag, "replica lag, on a logarithmic scale");
     }
     legend.add_states(view, layout, table);
     legend.add(glyphs::COLLAPSED, ColorRole::Dim, "collapsed");
     legend.add(glyphs::EXPANDED, ColorRole::Dim, "expanded");
-    let explained = layout.controllers.union(layout.table);
-    legend.entries.retain(|entry| has_glyph(pen.buffer, explained, entry.glyph));
+    legend
+        .entries
+        .retain(|entry| in_table.contains(&entry.glyph) || in_brokers.contains(&entry.glyph));
     legend.entries.sort_by_key(|entry| !matches!(entry.role, ColorRole::Dead | ColorRole::Lag));
 
     for entry in scene.iter().flat_map(|scene| scene.log_legend()) {

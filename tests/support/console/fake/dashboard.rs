@@ -66,6 +66,16 @@ pub(crate) fn group_summaries(groups: GroupsScreenData) -> GroupSummaries {
     GroupSummaries { rows: rows.collect(), total: groups.total }
 }
 
+/// A chart for each group, in which its lag has tripled in the last columns.
+pub(crate) fn client_activity(groups: GroupSummaries, columns: usize) -> ClientActivity {
+    let charts = groups.rows.into_iter().map(|group| {
+        let lag = group.row.lag.value();
+        let value = |column| if column + 2 < columns { lag.map(|lag| lag / 3) } else { lag };
+        (ChartSubject::Lag(group.row.name), (0..columns).map(value).collect())
+    });
+    ClientActivity { charts: charts.collect(), ..ClientActivity::default() }
+}
+
 pub(crate) fn client_errors(scenario: Scenario) -> Vec<ClientError> {
     let kind = ClientErrorKind::Response(ErrorCode::NotLeaderOrFollower.code());
     let key = ClientErrorKey {

@@ -654,6 +654,13 @@ impl ConsoleBackend for FakeCluster {
             groups: request.groups.as_ref().map(|request| self.groups(request)),
             topics: request.topics.as_ref().map(|request| topics::view(request, self.scenario)),
             group_summaries: request.group_summaries.map(|count| self.group_summaries(count)),
+            client_activity: request
+                .group_summaries
+                .zip(request.client_activity)
+                .map(|(count, columns)| {
+                    dashboard::client_activity(self.group_summaries(count), columns)
+                })
+                .unwrap_or_default(),
             clock: if self.paused {
                 ViewTimeMode::Paused { stale_ms: None }
             } else {
