@@ -154,16 +154,11 @@ impl<'a> PartitionDetailReader<'a> {
             let Some(partition) = self.partitions.by_name(&name.topic, number) else { continue };
             let request =
                 PartitionDetailRequest { partition: partition.name.clone(), from: 0, to: 0 };
-            let mut detail = *self.partition_detail_view(&request)?;
+            let detail = *self.partition_detail_view(&request)?;
 
             if let Some(leader) = detail.leader
                 && !self.is_attached
             {
-                // A new leader begins with the high watermark that it had as a follower.
-                let inherited =
-                    partition.replica_report(leader).map(|report| report.high_watermark);
-                detail.high_watermark = detail.high_watermark.or(inherited);
-
                 for &broker in &partition.state.replicas {
                     let role = partition.replica_report(broker).map(|report| report.role);
                     if broker != leader && role == Some(ReplicaRole::Leader) {
