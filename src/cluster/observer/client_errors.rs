@@ -16,7 +16,9 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::response_errors::{
     connection_error, for_each_failed_topic, group_error, transaction_error,
 };
-use kafkarium_view::{ClientError, ClientErrorKey, ClientErrorKind, ClientErrorResource};
+use kafkarium_view::{
+    ClientError, ClientErrorKey, ClientErrorKind, ClientErrorResource, UNNAMED_CLIENT,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -202,7 +204,7 @@ pub(crate) fn response_errors(
 ) -> Vec<ResponseError> {
     let error = |code, resource, partition| {
         let client =
-            to_name(if client.client_id.is_empty() { "a client" } else { &client.client_id });
+            to_name(if client.client_id.is_empty() { UNNAMED_CLIENT } else { &client.client_id });
         ResponseError {
             key: ClientErrorKey { client, kind: ClientErrorKind::Response(code), resource },
             partition,

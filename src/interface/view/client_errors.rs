@@ -7,6 +7,9 @@ use kafkarium_protocol::error::ErrorCode;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
+/// The name in the errors of a client whose client id is empty.
+pub const UNNAMED_CLIENT: &str = "a client";
+
 /// What a client has received.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ClientErrorKind {
@@ -37,6 +40,13 @@ pub struct ClientErrorKey {
     pub client: Arc<str>,
     pub kind: ClientErrorKind,
     pub resource: ClientErrorResource,
+}
+
+impl ClientErrorKey {
+    /// Whether the errors went to a client with this id, which may be empty.
+    pub fn is_of_client(&self, client_id: &str) -> bool {
+        *self.client == *client_id || (client_id.is_empty() && *self.client == *UNNAMED_CLIENT)
+    }
 }
 
 /// A series of equal errors.

@@ -69,7 +69,7 @@ pub use client_activity::{
 };
 pub use client_errors::{
     ClientError, ClientErrorKey, ClientErrorKind, ClientErrorMeaning, ClientErrorResource,
-    ClientErrorSeverity,
+    ClientErrorSeverity, UNNAMED_CLIENT,
 };
 pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, format_time_range};
 pub use diagnosis::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};

@@ -7,7 +7,7 @@ use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
-use kafkarium_view::{ProducerSummary, Rate};
+use kafkarium_view::{ProducerSummary, Rate, UNNAMED_CLIENT};
 
 /// A console with the load `shop` and the group `billing`, which have run for ten seconds.
 fn busy_console() -> SimulatedConsole {
@@ -138,4 +138,10 @@ fn an_error_is_in_the_title_until_its_client_has_a_row() {
     let screen = console.text();
     assert_shows(&row_of(&screen, "shop").1, &["▲ NOT_LEADER_OR_FOLLOWER on orders-0", "40/s"]);
     assert!(!row_of(&screen, "Producers").1.contains('▲'), "{screen}");
+
+    patch_view(&mut console, |view| {
+        view.client_activity.producers[0].client_id = "".into();
+        view.health.client_errors[0].key.client = UNNAMED_CLIENT.into();
+    });
+    assert_shows(&row_of(&console.text(), "(no name)").1, &["▲ NOT_LEADER_OR_FOLLOWER"]);
 }

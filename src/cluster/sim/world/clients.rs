@@ -644,7 +644,7 @@ impl World {
 
         if client.connections.connection(route).is_none() {
             if self.faults.is_cert_expired(route.broker) {
-                let name = client.client_id().unwrap_or("a client");
+                let name = client.client_id().unwrap_or(kafkarium_view::UNNAMED_CLIENT);
                 self.traffic.errors.record_failed_handshake(
                     name,
                     route.broker,

@@ -82,15 +82,18 @@ impl<'a> ClientItem<'a> {
                 client.client_id() == error.client
             }
             (ClientItem::Producer(producer), Topic(topic)) => {
-                producer.client_id == error.client && producer.topics.contains(topic)
+                error.is_of_client(&producer.client_id) && producer.topics.contains(topic)
             }
-            (ClientItem::Producer(producer), Transaction(_)) => producer.client_id == error.client,
+            (ClientItem::Producer(producer), Transaction(_)) => {
+                error.is_of_client(&producer.client_id)
+            }
             (ClientItem::Group(group), Group(name)) => group.row.name == *name,
             (ClientItem::Group(group), Topic(topic)) => {
                 let mut members = view.client_activity.members.iter();
                 group.topics.contains(topic)
-                    && members
-                        .any(|one| one.client_id == error.client && one.group == group.row.name)
+                    && members.any(|one| {
+                        error.is_of_client(&one.client_id) && one.group == group.row.name
+                    })
             }
             (ClientItem::Producer(_) | ClientItem::Group(_), _) => false,
             (ClientItem::Error(own), _) => own.key == *error,

@@ -123,11 +123,12 @@ impl<'a> ActivityReader<'a> {
 
     /// The members of these groups that are built in or have an error.
     fn members(&self, view: &ClusterView, groups: &[Arc<str>]) -> Vec<MemberSummary> {
-        let built_in = view.own_clients.iter().map(|client| &client.name);
-        let failing = view.health.client_errors.iter().map(|error| &error.key.client);
-        let client_ids: BTreeSet<_> = built_in.chain(failing).collect();
+        let is_listed = |client_id: &str| {
+            view.own_clients.iter().any(|client| *client.name == *client_id)
+                || view.health.client_errors.iter().any(|error| error.key.is_of_client(client_id))
+        };
 
         let members = groups.iter().flat_map(|group| self.groups.member_summaries(group));
-        members.filter(|member| client_ids.contains(&member.client_id)).collect()
+        members.filter(|member| is_listed(&member.client_id)).collect()
     }
 }
