@@ -2,6 +2,7 @@
 
 use crate::support::console::assert_shows;
 use crate::support::console::lesson::LessonConsole;
+use kafkarium_engine::observe::{BrokerSnapshotScope, ReplicaRole, ReplicaStateReport};
 use kafkarium_lessons::parse_lesson;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::theme::ThemeName;
@@ -26,6 +27,17 @@ fn page_after(header: &str, commands: &str) -> String {
 fn story(file: &str) -> String {
     let source = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(file);
     open(file, &source).remaining_pages().join(&format!("{}\n", "=".repeat(80)))
+}
+
+/// What a running broker itself knows of its replica of a topic with one partition.
+fn replica_state(reader: &LessonConsole, broker: BrokerId, topic: &str) -> ReplicaStateReport {
+    let world = reader.stage.timeline().world();
+    let topic = world.newest_image().and_then(|image| image.topic_by_name(topic)).expect("a topic");
+    let node = &world.nodes[&broker];
+
+    let broker = node.broker.as_ref().expect("it runs");
+    let snapshot = broker.snapshot(&BrokerSnapshotScope::default(), &node.disk, world.now);
+    snapshot.replicas.into_iter().find(|one| one.partition.topic == topic.id).expect("a replica")
 }
 
 /// With `LESSON_FILES`, it prints the pages of these files, for an author who has changed them.
@@ -83,18 +95,26 @@ fn no_frame_of_a_failover_takes_a_commit_back() {
     reader.wait_for_step();
     reader.press(KeyCode::Enter);
 
-    let mut frames_with_new_leader = 0;
+    let mut lagging_frames = 0;
     while matches!(reader.state(), LessonState::Running(_)) {
         let frame = reader.text();
         assert_eq!(frame.matches("■ lamp").count(), 3, "{frame}");
 
+        let successor = replica_state(&reader, BrokerId(3), "t");
         let (partition, _) = &reader.model.view.scene.as_ref().expect("a scene").partitions[0];
-        let lags = partition.leader == Some(BrokerId(3)) && partition.high_watermark == Some(0);
-        frames_with_new_leader += usize::from(lags);
+        if partition.leader == Some(BrokerId(3)) {
+            lagging_frames += usize::from(successor.high_watermark == 0);
+
+            // Until it learns of its election, the broker has only a follower's high watermark.
+            if successor.role != ReplicaRole::Leader {
+                assert_eq!(partition.high_watermark, None, "{frame}");
+            }
+        }
+
         reader.stage.advance(Duration::from_millis(20));
         reader.refresh();
     }
-    assert!(frames_with_new_leader > 0, "the new leader's high watermark has never lagged");
+    assert!(lagging_frames > 0, "the new leader's high watermark has never lagged");
 }
 
 #[test]
