@@ -24,7 +24,7 @@ use ratatui::layout::Rect;
 
 /// The most cells of a cluster's name in its chip.
 const NAME_CELLS: u16 = 24;
-/// The most cells of a cluster's name on a narrow terminal.
+/// The most cells of a cluster's name where room is short.
 const NAME_CELLS_NARROW: u16 = 10;
 /// The width of a page of sentences.
 const PAGE_CELLS: u16 = 76;
@@ -45,7 +45,7 @@ fn insecure_badge(view: &ClusterView, theme: &Theme) -> Option<StyledText<'stati
 }
 
 /// The chip without the name, for little room.
-pub(crate) fn short_mode_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
+fn short_mode_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
     let label = access_mode_label(view)
         .map(|(label, role)| styled(format!(" {label} "), theme.badge_style(role)));
     insecure_badge(view, theme).into_iter().chain(label).collect()
@@ -57,11 +57,34 @@ pub(crate) fn access_mode_badge(
     theme: &Theme,
     frame: ScreenLayout,
 ) -> Vec<StyledText<'static>> {
-    let Some((label, role)) = access_mode_label(view) else { return Vec::new() };
     let cells = if frame.width == WidthBreakpoint::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
+    named_mode_badge(view, theme, cells)
+}
+
+/// The widest chip that fits into `cells`, or else the one without the name.
+pub(crate) fn fitting_mode_badge(
+    view: &ClusterView,
+    theme: &Theme,
+    cells: u16,
+) -> Vec<StyledText<'static>> {
+    for name_cells in [NAME_CELLS, NAME_CELLS_NARROW] {
+        let badge = named_mode_badge(view, theme, name_cells);
+        if styled_width(&badge) <= cells {
+            return badge;
+        }
+    }
+    short_mode_badge(view, theme)
+}
+
+fn named_mode_badge(
+    view: &ClusterView,
+    theme: &Theme,
+    name_cells: u16,
+) -> Vec<StyledText<'static>> {
+    let Some((label, role)) = access_mode_label(view) else { return Vec::new() };
     let named = [
         styled(
-            format!(" {label} {} ", truncate_middle(&view.host.name, cells)),
+            format!(" {label} {} ", truncate_middle(&view.host.name, name_cells)),
             theme.badge_style(role),
         ),
         styled(" ", theme.fg(ColorRole::Dim)),

@@ -202,10 +202,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         right = pen.draw_styled_right(at, right + 1, y, std::slice::from_ref(chip));
     }
 
-    let mut mode = attached::access_mode_badge(view, theme, frame);
-    if at + styled_width(&mode) > right {
-        mode = attached::short_mode_badge(view, theme);
-    }
+    let mode = attached::fitting_mode_badge(view, theme, right.saturating_sub(at));
     right = pen.draw_styled_right(at, right, y, &mode);
 
     at += 1;

@@ -3,7 +3,7 @@
 
 use crate::support::console::fake::Scenario;
 use crate::support::console::fake::attached::missing_sizes;
-use crate::support::console::{FakeConsole, theme};
+use crate::support::console::{FakeConsole, patch_view, theme};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::ThemeName;
@@ -44,6 +44,24 @@ fn the_access_mode_is_shown_at_every_size() {
                 "{columns}x{rows}: {first:?}"
             );
         }
+    }
+}
+
+#[test]
+fn the_address_is_shortened_only_if_the_header_has_no_room() {
+    for (name, is_insecure, shown) in [
+        ("127.0.0.1:9092", false, "READ-ONLY 127.0.0.1:9092"),
+        ("kafka-1.prod-eu:9092", false, "READ-ONLY kafka-1.prod-eu:9092"),
+        ("kafka-1.prod-eu.corp:9092", true, "READ-ONLY kafka-…092"),
+    ] {
+        let mut console = attached_console(Scenario::Failover, false, 80, 24);
+        patch_view(&mut console, |view| {
+            view.host.name = name.to_owned();
+            view.host.attached.as_mut().expect("it is attached").is_insecure = is_insecure;
+        });
+
+        let text = console.text();
+        assert!(text.lines().next().is_some_and(|header| header.contains(shown)), "{text}");
     }
 }
 
