@@ -260,12 +260,22 @@ fn awaiting_fencing_headline(
     new_headline(format!("BROKER {} DOWN", outage.broker), [short, medium, long])
 }
 
-/// A broker is back, and its replicas still lag.
+/// A broker is back, and its replicas are still out of sync.
 pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> StatusHeadline {
     let fetches = if is_certain { "fetches" } else { "has to fetch" };
     let BrokerCatchUpView { broker, replicas, records, truncated, .. } = *one;
     let behind = format_count(records);
     let replicas = pluralize(u64::from(replicas), "replica");
+
+    // Without a lag, only the change of the ISR is left. A paused simulation can stay there.
+    if records == 0 && truncated == 0 {
+        let text = vec![
+            strong_span(format!("Broker {broker} is back, ")),
+            plain_span(format!("with {replicas} outside the ISR.")),
+        ];
+        return new_headline("CATCHING UP", [text.clone(), text.clone(), text]);
+    }
+
     let fetches_clause = match truncated {
         0 => format!("It {fetches} what it missed: "),
         _ => format!(

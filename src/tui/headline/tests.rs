@@ -477,6 +477,21 @@ fn every_headline_has_three_lengths() {
 }
 
 #[test]
+fn a_returned_broker_without_lag_is_not_said_to_fetch_what_it_missed() {
+    let returned = BrokerCatchUpView {
+        broker: BrokerId(2),
+        replicas: 14,
+        records: 0,
+        truncated: 0,
+        is_fetching: true,
+    };
+    let health = HealthSummary { catching_up: vec![returned], ..HealthSummary::default() };
+
+    let text = cluster_headline(&ClusterView { health, ..healthy_view() }).to_text();
+    assert!(text.contains("Broker 2 is back, with 14 replicas outside the ISR."), "{text}");
+}
+
+#[test]
 fn a_broker_that_was_down_at_attach_has_no_failure_time() {
     let state = BrokerState::Silent { reason: "connection refused".into() };
     let health = HealthSummary { last_outage: outage(state, 1_200, 0), ..HealthSummary::default() };
