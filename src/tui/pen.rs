@@ -11,7 +11,7 @@ use super::key_names::key_event_for_name;
 use super::regions::{Regions, Target};
 use super::scene::LinkDots;
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
-use ratatui::buffer::Buffer;
+use ratatui::buffer::{Buffer, Cell};
 use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
 use std::borrow::Cow;
@@ -376,13 +376,23 @@ impl<'a> Pen<'a> {
         }
 
         // Most texts are ASCII, which needs no search for graphemes and their widths.
-        let end = x
-            .saturating_add(cells.min(u16::try_from(text.len()).unwrap_or(u16::MAX)))
-            .min(self.buffer.area.right());
-        for (column, character) in (x..end).zip(text.chars()) {
-            self.buffer[(column, y)].set_char(character).set_style(style);
+        let mut end = x;
+        for (cell, character) in self.row_cells(x, y, cells).iter_mut().zip(text.chars()) {
+            cell.set_char(character).set_style(style);
+            end += 1;
         }
         end
+    }
+
+    /// Up to `count` cells from (`x`, `y`) to the right. There are none outside the buffer.
+    fn row_cells(&mut self, x: u16, y: u16, count: u16) -> &mut [Cell] {
+        if !self.buffer.area.contains((x, y).into()) {
+            return &mut [];
+        }
+
+        let start = self.buffer.index_of(x, y);
+        let count = count.min(self.buffer.area.right() - x);
+        &mut self.buffer.content[start..][..count.into()]
     }
 
     /// Writes pieces side by side, shortened like one text to `cells` cells. Returns the column
@@ -537,13 +547,11 @@ impl<'a> Pen<'a> {
 
     /// Empties an area and sets its background. Under a dialog no old attribute stays visible.
     pub fn clear(&mut self, area: Rect, background: ThemeBackgroundRole) {
-        let style = self.theme.bg(background).patch(self.theme.fg(ColorRole::Text));
+        let mut blank = Cell::EMPTY;
+        blank.set_style(self.theme.bg(background).patch(self.theme.fg(ColorRole::Text)));
+
         for row in area.intersection(self.buffer.area).rows() {
-            for position in row.positions() {
-                let cell = &mut self.buffer[position];
-                cell.reset();
-                cell.set_style(style);
-            }
+            self.row_cells(row.x, row.y, row.width).fill(blank.clone());
         }
     }
 
