@@ -38,6 +38,14 @@ struct FirstFound {
     limit: DueWorkLimit,
 }
 
+impl FirstFound {
+    /// Whether the work is still due under the same check. A changed setting can replace the
+    /// interval, and the new one counts from that change.
+    fn has_same_check(&self, limit: DueWorkLimit) -> bool {
+        matches!(limit, DueWorkLimit::LogEnd(_)) || self.limit == limit
+    }
+}
+
 /// Remembers since when each piece of work has been due.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OverdueWorkChecker {
@@ -63,7 +71,8 @@ impl OverdueWorkChecker {
                     leader_epoch,
                     kind,
                 };
-                let first = *before.get(&key).unwrap_or(&FirstFound { at: world.now, limit });
+                let earlier = before.get(&key).filter(|first| first.has_same_check(limit));
+                let first = earlier.copied().unwrap_or(FirstFound { at: world.now, limit });
 
                 let is_overdue = match (first.limit, limit) {
                     (DueWorkLimit::LogEnd(then), DueWorkLimit::LogEnd(now)) => now > then,
