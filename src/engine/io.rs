@@ -32,6 +32,13 @@ use kafkarium_protocol::peer::PeerMessage;
 use kafkarium_protocol::sasl::SaslMechanism;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long one fetch may read from a disk. Then it responds with what it has, because the broker
+/// does nothing else meanwhile.
+pub(crate) const FETCH_READ_TIME: Duration = Duration::from_millis(20);
+/// How much all coordinators together may load in one step, in bytes: a few milliseconds' work.
+pub(crate) const COORDINATOR_LOAD_BYTES: usize = 256 * 1024;
 
 /// Identifies a request that waits for its response. Unique for the life of a broker's host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -311,6 +318,17 @@ pub trait LogReader {
     /// first is returned whatever its size; more follow up to `max_bytes` in total, or up to a
     /// damaged range. Only a read that starts in that fails. Empty from the log end offset on.
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError>;
+    /// As [`LogReader::read`], but a store on a real disk subtracts the time of the read from
+    /// `time_left`, and adds no further batches when that is used up. It still returns the first.
+    fn read_timed(
+        &self,
+        log: LogId,
+        from: i64,
+        max_bytes: usize,
+        _time_left: &mut Duration,
+    ) -> Result<Vec<Batch>, LogReadError> {
+        self.read(log, from, max_bytes)
+    }
     /// Visits the headers of all batches, beginning with the one that contains `from`, until the
     /// visitor breaks.
     fn scan_headers(
@@ -362,6 +380,8 @@ pub struct Ctx<'a> {
     pub broker: BrokerId,
     /// The planted bug, if there is one. The broker sets it from its configuration.
     pub(crate) mutant: Option<Mutant>,
+    /// What is left of [`COORDINATOR_LOAD_BYTES`] in this step.
+    pub(crate) load_bytes_left: usize,
     store: &'a mut dyn LogStore,
     out: &'a mut Vec<Effect>,
     seqs: &'a mut WriteAndEventSequences,
@@ -399,6 +419,7 @@ impl<'a> Ctx<'a> {
             rng,
             broker,
             mutant: None,
+            load_bytes_left: COORDINATOR_LOAD_BYTES,
             store,
             out,
             seqs,

@@ -18,6 +18,7 @@ use kafkarium_protocol::ids::{BrokerId, LogId};
 use proptest::test_runner::Config as ProptestConfig;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
+use std::time::Duration;
 
 /// The wall time at time 0: 1 January 2024.
 pub(crate) const START_WALL_MS: i64 = 1_704_067_200_000;
@@ -52,6 +53,8 @@ pub(crate) struct MemoryStore {
     pub is_disk_full: bool,
     /// The opposite of [`LogReader::was_closed_cleanly`].
     pub unclean: bool,
+    /// A fetch uses up all of its time with its first batch.
+    pub has_slow_reads: bool,
     /// A log whose reads fail, with the reason.
     pub failing_log: Option<(LogId, String)>,
     /// Offsets of a log that cannot be read until they are rewritten or truncated.
@@ -193,6 +196,20 @@ impl LogReader for MemoryStore {
             found.push(batch.clone());
         }
         Ok(found)
+    }
+
+    fn read_timed(
+        &self,
+        log: LogId,
+        from: i64,
+        max_bytes: usize,
+        time_left: &mut Duration,
+    ) -> Result<Vec<Batch>, LogReadError> {
+        if self.has_slow_reads && *time_left < Duration::MAX {
+            *time_left = Duration::ZERO;
+            return self.read(log, from, 1);
+        }
+        self.read(log, from, max_bytes)
     }
 
     fn scan_headers(

@@ -24,6 +24,7 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 /// The named value with the number of directories.
 const DIR_COUNT_KEY: &str = "log-dir/1/count";
@@ -253,6 +254,16 @@ impl LogReader for MultiDirStore {
         self.store_for_log(log)?.read(log, from, max_bytes)
     }
 
+    fn read_timed(
+        &self,
+        log: LogId,
+        from: i64,
+        max_bytes: usize,
+        time_left: &mut Duration,
+    ) -> Result<Vec<Batch>, LogReadError> {
+        self.store_for_log(log)?.read_timed(log, from, max_bytes, time_left)
+    }
+
     fn scan_headers(
         &self,
         log: LogId,
@@ -305,7 +316,6 @@ mod tests {
     use kafkarium_protocol::ids::{PartitionId, TopicId};
     use kafkarium_protocol::records::BatchBuilder;
     use std::sync::mpsc::{Receiver, channel};
-    use std::time::Duration;
 
     fn open(directory: &Path) -> (MultiDirStore, Receiver<StorageThreadEvent>) {
         let (sender, events) = channel();

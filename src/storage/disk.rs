@@ -13,6 +13,7 @@ use crate::flush_thread::FlushThread;
 use crate::full_segment::op_batch_size;
 use crate::memory::unknown_log_error;
 use crate::overlay::LogReadSource;
+use crate::read_limit::ReadLimit;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::storage_thread::{JournalJob, JournalThread, JournalThreadProgress};
@@ -35,6 +36,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 /// Groups up to this size may be journaled on the broker's thread.
 const INLINE_BYTES: u64 = 32 * 1024;
@@ -359,11 +361,11 @@ impl DiskStore {
         log: LogId,
         cached: &InMemoryLogTail,
         range: &Range<i64>,
-        max_bytes: usize,
+        limit: ReadLimit,
         into: &mut Vec<Batch>,
     ) -> Result<bool, DatabaseError> {
         let flushed = range.start..range.end.min(cached.cold_end);
-        if !flushed.is_empty() && !self.database.read(log, flushed, max_bytes, into)? {
+        if !flushed.is_empty() && !self.database.read(log, flushed, limit, into)? {
             return Ok(false);
         }
 
@@ -371,7 +373,7 @@ impl DiskStore {
         for spilled in cached.evicted_batches_in(range) {
             let size = usize::try_from(spilled.size).expect("a size in memory");
             taken = taken.saturating_add(size);
-            if taken > max_bytes && !into.is_empty() {
+            if (taken > limit.max_bytes && !into.is_empty()) || limit.is_out_of_time(into) {
                 return Ok(false);
             }
             match self
@@ -385,7 +387,7 @@ impl DiskStore {
                 None => drop(self.database.read(
                     log,
                     evicted_batch_offsets(spilled),
-                    usize::MAX,
+                    ReadLimit::NONE,
                     into,
                 )?),
             }
@@ -470,9 +472,10 @@ impl DiskStore {
         &self,
         log: LogId,
         from: i64,
-        max_bytes: usize,
+        limit: ReadLimit,
     ) -> Result<Vec<Batch>, LogReadError> {
         let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
+        let max_bytes = limit.max_bytes;
         let from = from.max(found.bounds.start);
         let mut batches = Vec::new();
 
@@ -483,7 +486,7 @@ impl DiskStore {
             for piece in found.overlay.read_sources_within(from..found.hot_start) {
                 let complete = match piece {
                     LogReadSource::Cold(range) => {
-                        self.read_uncached(log, found, &range, max_bytes, &mut batches)
+                        self.read_uncached(log, found, &range, limit, &mut batches)
                     }
                     LogReadSource::Overlay(run) => {
                         Ok(collect_within_max_bytes(run.iter(), max_bytes, &mut batches))
@@ -506,8 +509,27 @@ impl LogReader for DiskStore {
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
-        let batches = self.read_batches(log, from, max_bytes)?;
+        let mut unlimited = Duration::MAX;
+        self.read_timed(log, from, max_bytes, &mut unlimited)
+    }
+
+    fn read_timed(
+        &self,
+        log: LogId,
+        from: i64,
+        max_bytes: usize,
+        time_left: &mut Duration,
+    ) -> Result<Vec<Batch>, LogReadError> {
+        // Batches in memory take no time that counts, so their reads need no clock.
         let is_cold = self.cache.log(log).is_some_and(|found| found.has_uncached_from(from));
+        let started_at = is_cold.then(Instant::now);
+        let deadline = started_at.and_then(|at| at.checked_add(*time_left));
+
+        let batches = self.read_batches(log, from, ReadLimit { max_bytes, deadline })?;
+        if let Some(started_at) = started_at {
+            *time_left = time_left.saturating_sub(started_at.elapsed());
+        }
+
         let counter =
             if is_cold { &self.options.cold_read_bytes } else { &self.shared.hot_read_bytes };
         counter.fetch_add(batches.iter().map(batch_size).sum(), Ordering::Relaxed);
@@ -627,7 +649,6 @@ mod tests {
     use kafkarium_protocol::ids::{PartitionId, TopicId};
     use kafkarium_protocol::records::BatchBuilder;
     use std::sync::mpsc::channel;
-    use std::time::Duration;
 
     fn open(directory: &Path) -> (DiskStore, std::sync::mpsc::Receiver<StorageThreadEvent>) {
         let (sender, events) = channel();
@@ -662,6 +683,32 @@ mod tests {
         let read = store.read(log, 0, 1).expect("readable");
         assert_eq!(read.len(), 1);
         assert_eq!(store.options.cold_read_bytes.load(Ordering::Relaxed), batch_size(&read[0]));
+    }
+
+    #[test]
+    fn a_cold_read_without_time_left_returns_its_first_batch() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let (mut store, _events) = open(directory.path());
+        let log = LogId(0);
+        let partition = PartitionId::new(TopicId::METADATA, 0);
+        store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
+        for offset in 0..8 {
+            let builder = BatchBuilder::new().with_base_offset(offset);
+            let batch = builder.with_keyless_record(1, &[7; 100_000]).build().expect("a batch");
+            store.write(StorageOp::Append { log, batch });
+        }
+        store.persist(1, false);
+        store.close().expect("closes");
+
+        let (store, _events) = open(directory.path());
+        let read = |mut time_left| {
+            let batches = store.read_timed(log, 2, usize::MAX, &mut time_left).expect("readable");
+            (batches[0].header.base_offset, batches.len(), time_left)
+        };
+        assert_eq!(read(Duration::ZERO), (2, 1, Duration::ZERO));
+
+        let hour = Duration::from_secs(3_600);
+        assert!(matches!(read(hour), (2, 6, time_left) if time_left < hour));
     }
 
     #[test]

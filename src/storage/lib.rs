@@ -36,6 +36,7 @@ mod journal;
 mod load_meter;
 mod memory;
 mod overlay;
+mod read_limit;
 mod read_only_file;
 mod reclaim;
 mod recovery;
@@ -402,6 +403,16 @@ impl LogReader for BrokerStore {
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         self.log_reader().read(log, from, max_bytes)
+    }
+
+    fn read_timed(
+        &self,
+        log: LogId,
+        from: i64,
+        max_bytes: usize,
+        time_left: &mut Duration,
+    ) -> Result<Vec<Batch>, LogReadError> {
+        self.log_reader().read_timed(log, from, max_bytes, time_left)
     }
 
     fn scan_headers(

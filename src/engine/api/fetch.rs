@@ -3,7 +3,8 @@
 //!
 //! Invariants: a consumer gets only records below the high watermark (with read_committed below the
 //! last stable offset). The first partition with records returns at least one whole batch. Batches
-//! are returned by reference.
+//! are returned by reference. A fetch that has read for [`FETCH_READ_TIME`] responds with what it
+//! has, whatever its `min_bytes`.
 //!
 //! Deviations from Kafka: a batch is never cut. The only `replica.selector.class` is the
 //! `RackAwareReplicaSelector`. `replica_id` is ignored, because every client of this API is a
@@ -13,7 +14,7 @@ use crate::access::rules::Authorizer;
 use crate::api::list_offsets::is_valid_isolation_level;
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::controller::image::MetadataImage;
-use crate::io::Ctx;
+use crate::io::{Ctx, FETCH_READ_TIME};
 use crate::replica::partition::Replica;
 use crate::replica::session::{
     CachedFetchPartition, FETCH_TOPIC_IDS_VERSION, FetchContext, FetchParams, FetchPartitionSet,
@@ -31,6 +32,7 @@ use kafkarium_protocol::fetch::{
 };
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// From this version on, clients support preferred read replicas, so they may read from followers
 /// (`FetchParams.fetchOnlyLeader`).
@@ -122,7 +124,7 @@ struct FetchReadResults {
     /// `bytes`, plus records that only a partition's limit excludes: they count for `min_bytes`
     /// (`DelayedFetch.tryComplete`).
     available: usize,
-    /// A result that must not wait: an error, a divergence, or a closer replica.
+    /// A result that must not wait: an error, a divergence, a closer replica, or a slow read.
     must_respond_now: bool,
     /// The slot to start with next time: the first one whose records did not fit.
     next_start: Option<u32>,
@@ -206,7 +208,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Reads the partitions of a fetch in turn, up to its limit of bytes: all of them for a full
+    /// Reads the partitions of a fetch in turn, up to its limits of bytes and time: all of them for a full
     /// fetch, else the marked ones.
     fn read_partitions(
         &mut self,
@@ -223,9 +225,12 @@ impl ReplicaManager {
         let reads_all = is_full || params.injected.is_some();
         let indexes = if reads_all { set.slot_indexes() } else { set.dirty_slot_indexes() };
 
+        let mut time_left = FETCH_READ_TIME;
+        let mut is_out_of_time = false;
         for index in indexes {
+            let max_bytes = if is_out_of_time { 0 } else { params.max_bytes };
             let budget = FetchByteBudget {
-                left: params.max_bytes.saturating_sub(results.bytes),
+                left: max_bytes.saturating_sub(results.bytes),
                 is_first: results.bytes == 0,
             };
             if budget.is_spent() {
@@ -236,7 +241,8 @@ impl ReplicaManager {
             }
 
             let slot = set.slot_mut(index).expect("a dirty slot exists");
-            let (mut result, watched) = self.read_partition(cx, env, params, slot, budget);
+            let (mut result, watched) =
+                self.read_partition(cx, env, params, slot, budget, &mut time_left);
             self.watch_replica(session_id, index, slot, watched);
             if let (Some(preferred), Some(id)) = (result.preferred_read_replica, watched) {
                 self.mark_preferred_read_replica(cx.now, id, preferred);
@@ -246,7 +252,8 @@ impl ReplicaManager {
             if was_dropped {
                 results.next_start.get_or_insert(index);
             }
-            results.must_respond_now |= must_respond_now(&result);
+            is_out_of_time = time_left.is_zero() && results.bytes > 0;
+            results.must_respond_now |= is_out_of_time || must_respond_now(&result);
 
             // A partition with news stays marked, because the fetch may go on waiting and read it
             // again.
@@ -293,6 +300,7 @@ impl ReplicaManager {
         params: &FetchParams,
         slot: &CachedFetchPartition,
         budget: FetchByteBudget,
+        time_left: &mut Duration,
     ) -> (FetchReplyPartition, Option<PartitionId>) {
         let failed = |error| FetchReplyPartition::from_error(slot.partition, error);
 
@@ -330,7 +338,7 @@ impl ReplicaManager {
         };
         let result =
             match self.find_serving_replica(env, id, slot.current_leader_epoch, required_role) {
-                Ok(replica) => read_from_replica(cx, env, replica, params, slot, budget),
+                Ok(replica) => read_from_replica(cx, env, replica, params, slot, budget, time_left),
                 Err(error) => {
                     let is_moved = matches!(
                         error,
@@ -369,6 +377,7 @@ fn read_from_replica(
     params: &FetchParams,
     slot: &CachedFetchPartition,
     budget: FetchByteBudget,
+    time_left: &mut Duration,
 ) -> FetchReplyPartition {
     let start = replica.log.start_offset();
     let end = replica.log.end_offset();
@@ -419,7 +428,7 @@ fn read_from_replica(
         return result;
     }
 
-    match replica.log.read(cx.log_reader(), slot.offset, max_bytes, readable_end) {
+    match replica.log.read_timed(cx.log_reader(), slot.offset, max_bytes, readable_end, time_left) {
         Ok(records) => result.records = records,
         Err(error) => {
             return FetchReplyPartition::from_error(

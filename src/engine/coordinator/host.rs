@@ -156,7 +156,11 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
             });
             shard.partition_mut().set_leader_epoch(log.leader_epoch);
 
-            partition::load_next_chunk(shard, cx, context);
+            // A long log waits for its timer, and leaves this step to the short ones.
+            let is_empty = log.log_start == log.log_end;
+            if is_empty || log.size_bytes <= cx.load_bytes_left as u64 {
+                partition::load_next_chunk(shard, cx, context);
+            }
             partition::complete_committed_writes(shard, cx, context, log.high_watermark);
             self.flush_shard(cx, context, id.partition);
         }
@@ -179,7 +183,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
             let is_loading = !shard.partition().is_loaded();
             self.flush_shard(cx, context, number);
             if is_loading {
-                // Reads one chunk in each step, so that the broker can do other work too.
+                // The step has loaded its share, and requests come before the next one.
                 break;
             }
         }

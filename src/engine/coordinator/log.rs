@@ -20,6 +20,8 @@ pub(crate) struct CoordinatorLogInfo {
     pub log_start: i64,
     /// The log end offset.
     pub log_end: i64,
+    /// The size of the log, in bytes, with deleted records in its first segment.
+    pub size_bytes: u64,
     /// Records below are on every in-sync replica.
     pub high_watermark: i64,
     /// The largest batch that the partition accepts, in bytes.
@@ -34,6 +36,7 @@ impl ReplicaManager {
             leader_epoch: replica.leader_epoch,
             log_start: replica.log.start_offset(),
             log_end: replica.log.end_offset(),
+            size_bytes: replica.log.size_bytes(),
             high_watermark: replica.high_watermark,
             max_batch_bytes: usize::try_from(replica.config.max_message_bytes)
                 .unwrap_or(usize::MAX),

@@ -15,9 +15,6 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::VecDeque;
 
-/// How much a loading coordinator reads in one step, in bytes, so that the broker can do other work
-/// too.
-const LOAD_CHUNK_BYTES: usize = 4 * 1024 * 1024;
 /// The pause after a failed read of the log, in milliseconds.
 const LOAD_RETRY_MS: u64 = 1_000;
 
@@ -144,8 +141,9 @@ pub(super) fn next_shard_timer<C: CoordinatorShard>(
     }
 }
 
-/// Replays the next part of the log, and activates the coordinator at the log's end. A read that
-/// fails is repeated after a pause.
+/// Replays as much of the log as the step may still load, and activates the coordinator at the log's
+/// end. Its timer stays due, so it continues in the next step. A read that fails is repeated after a
+/// pause.
 pub(super) fn load_next_chunk<C: CoordinatorShard>(
     coordinator: &mut C,
     cx: &mut Ctx,
@@ -158,9 +156,15 @@ pub(super) fn load_next_chunk<C: CoordinatorShard>(
     let Some(log) = context.replicas.leader_log_info(id) else { return };
 
     let mut next = from.max(log.log_start);
+    let max_bytes = cx.load_bytes_left;
+    if max_bytes == 0 && next < log.log_end {
+        return;
+    }
+
     let mut resume_at = cx.now;
-    match context.replicas.read_as_coordinator(cx, id, next, LOAD_CHUNK_BYTES) {
+    match context.replicas.read_as_coordinator(cx, id, next, max_bytes) {
         Ok(mut batches) => {
+            cx.load_bytes_left = max_bytes.saturating_sub(batches.iter().map(Batch::size).sum());
             if cx.has_mutant(Mutant::CoordinatorLoadsHalf) && C::TOPIC == OFFSETS_TOPIC {
                 batches.truncate(batches.len().div_ceil(2));
                 next = log.log_end;

@@ -1,14 +1,17 @@
 //! A log for the tests of this folder: appends in one line, and restarts after any loss.
 
-use crate::io::{LogReader, StorageOp};
+use crate::io::{LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::append::{AppendError, LogAppendInfo};
 use crate::log::partition_log::PartitionLog;
 use crate::observe::TruncationReason;
 use crate::testing::{MemoryStore, StepHarness};
+use bytes::Bytes;
 use kafkarium_base::config::TopicConfig;
-use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::BatchBuilder;
+use std::cell::Cell;
+use std::ops::ControlFlow;
 
 pub(super) const LOG: LogId = LogId(7);
 pub(super) const PARTITION: PartitionId =
@@ -97,6 +100,50 @@ impl TestLog {
 
     pub(super) fn batches(&self) -> &[Batch] {
         self.harness.store.batches(LOG)
+    }
+}
+
+/// A store that counts the headers that are read.
+pub(super) struct ReadCountingStore<'a> {
+    store: &'a MemoryStore,
+    pub(super) headers: Cell<usize>,
+}
+
+impl ReadCountingStore<'_> {
+    pub(super) fn new(store: &MemoryStore) -> ReadCountingStore<'_> {
+        ReadCountingStore { store, headers: Cell::new(0) }
+    }
+}
+
+impl LogReader for ReadCountingStore<'_> {
+    fn log_summaries(&self) -> Vec<StoreLogSummary> {
+        self.store.log_summaries()
+    }
+    fn read(&self, log: LogId, from: i64, max: usize) -> Result<Vec<Batch>, LogReadError> {
+        self.store.read(log, from, max)
+    }
+    fn scan_headers(
+        &self,
+        log: LogId,
+        from: i64,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<(), LogReadError> {
+        self.store.scan_headers(log, from, &mut |header| {
+            self.headers.set(self.headers.get() + 1);
+            visit(header)
+        })
+    }
+    fn meta_value(&self, key: &str) -> Option<Bytes> {
+        self.store.meta_value(key)
+    }
+    fn meta_keys(&self, prefix: &str) -> Vec<String> {
+        self.store.meta_keys(prefix)
+    }
+    fn has_write_capacity(&self) -> bool {
+        true
+    }
+    fn was_closed_cleanly(&self) -> bool {
+        true
     }
 }
 

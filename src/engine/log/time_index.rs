@@ -1,13 +1,15 @@
 //! A sparse index of timestamps, with a bounded size for logs of any length.
 //!
-//! Invariants: an entry means that all batches up to `last_offset` have timestamps of at most
-//! `max_timestamp`. So a search can start after the last entry below its target, also if timestamps
-//! are not in order. Entries have a minimum distance in bytes; when there are too many, every
-//! second one is removed and the distance doubles.
+//! Invariants: the entries divide the log into stretches, and no batch of a stretch has a timestamp
+//! above its `max_timestamp`. So a search skips the stretches below its target, also if timestamps
+//! are not in order. That value is only an upper bound: its record may have been deleted, and
+//! checkpoints of version 1 have the greatest timestamp of all stretches so far. Entries have a
+//! minimum distance in bytes; when there are too many, pairs are merged and the distance doubles.
 
 use crate::log::transactions::{put_count, read_count};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafkarium_protocol::batch::BatchHeader;
+use std::ops::Range;
 
 const FIRST_STRIDE_BYTES: u64 = 64 * 1024;
 const ENTRIES_MAX: usize = 256;
@@ -19,11 +21,19 @@ struct TimeIndexEntry {
     last_offset: i64,
 }
 
+/// The batches whose base offsets are in a range.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct TimeIndexStretch {
+    pub(super) offsets: Range<i64>,
+    /// No batch has a greater timestamp, in milliseconds; −1 if none has one.
+    pub(super) max_timestamp: i64,
+}
+
 /// The time index of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct TimeIndex {
     entries: Vec<TimeIndexEntry>,
-    /// The largest timestamp so far; −1 if none.
+    /// The largest timestamp after the last entry; −1 if none.
     max_timestamp: i64,
     bytes_since_entry: u64,
     /// The least distance between two entries.
@@ -42,11 +52,6 @@ impl Default for TimeIndex {
 }
 
 impl TimeIndex {
-    /// The largest timestamp in the log, or in a deleted part of it; −1 if none.
-    pub(super) fn max_timestamp(&self) -> i64 {
-        self.max_timestamp
-    }
-
     /// Adds a batch that was appended to the log.
     pub(super) fn append(&mut self, header: &BatchHeader) {
         self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
@@ -58,33 +63,27 @@ impl TimeIndex {
 
         self.bytes_since_entry = 0;
         self.entries.push(TimeIndexEntry {
-            max_timestamp: self.max_timestamp,
+            max_timestamp: std::mem::replace(&mut self.max_timestamp, -1),
             last_offset: header.last_offset(),
         });
 
         if self.entries.len() >= ENTRIES_MAX {
-            // The later entry of each pair stays, because it is valid for both.
-            let mut position = 0;
-            self.entries.retain(|_| {
-                position += 1;
-                position % 2 == 0
-            });
+            self.entries = self.entries.chunks(2).map(merge_entries).collect();
             self.stride_bytes = self.stride_bytes.saturating_mul(2);
         }
     }
 
-    /// The offset at which a search for a timestamp of at least `target` can start; `None` for the
-    /// log start offset.
-    pub(super) fn search_start_offset(&self, target: i64) -> Option<i64> {
-        let after = self.entries.partition_point(|entry| entry.max_timestamp < target);
-        after.checked_sub(1).map(|position| self.entries[position].last_offset + 1)
-    }
+    /// The stretches of a log that overlap a range of offsets, in order, and cut to that range.
+    pub(super) fn stretches(&self, within: Range<i64>) -> impl Iterator<Item = TimeIndexStretch> {
+        let closed = self.entries.iter().map(|entry| (entry.last_offset + 1, entry.max_timestamp));
+        let open = (within.end, self.max_timestamp);
 
-    /// The largest known timestamp below an offset, and the offset from which on it is unknown.
-    pub(super) fn max_timestamp_below(&self, offset: i64) -> Option<(i64, i64)> {
-        let after = self.entries.partition_point(|entry| entry.last_offset < offset);
-        let entry = &self.entries[after.checked_sub(1)?];
-        Some((entry.max_timestamp, entry.last_offset + 1))
+        let mut start = within.start;
+        closed.chain([open]).filter_map(move |(end, max_timestamp)| {
+            let offsets = start..end.min(within.end);
+            start = start.max(end);
+            (!offsets.is_empty()).then_some(TimeIndexStretch { offsets, max_timestamp })
+        })
     }
 
     /// Truncates the index to a log end offset. The batches from the returned offset on (from the
@@ -92,7 +91,7 @@ impl TimeIndex {
     pub(super) fn truncate(&mut self, end_offset: i64) -> Option<i64> {
         self.entries.truncate(self.entries.partition_point(|entry| entry.last_offset < end_offset));
         self.bytes_since_entry = 0;
-        self.max_timestamp = self.entries.last().map_or(-1, |entry| entry.max_timestamp);
+        self.max_timestamp = -1;
         self.entries.last().map(|entry| entry.last_offset + 1)
     }
 
@@ -124,10 +123,16 @@ impl TimeIndex {
             .map(|_| TimeIndexEntry { max_timestamp: from.get_i64(), last_offset: from.get_i64() })
             .collect();
 
-        let rises = entries.is_sorted_by(|a, b| {
-            a.max_timestamp <= b.max_timestamp && a.last_offset < b.last_offset
-        });
+        let rises = entries.is_sorted_by(|a, b| a.last_offset < b.last_offset);
         rises.then_some(TimeIndex { entries, max_timestamp, bytes_since_entry, stride_bytes })
+    }
+}
+
+/// One entry for the stretches of adjacent ones.
+fn merge_entries(entries: &[TimeIndexEntry]) -> TimeIndexEntry {
+    TimeIndexEntry {
+        max_timestamp: entries.iter().map(|entry| entry.max_timestamp).max().unwrap_or(-1),
+        last_offset: entries[entries.len() - 1].last_offset,
     }
 }
 
@@ -155,42 +160,45 @@ mod tests {
         index
     }
 
+    fn stretches(index: &TimeIndex, within: Range<i64>) -> Vec<(Range<i64>, i64)> {
+        index.stretches(within).map(|stretch| (stretch.offsets, stretch.max_timestamp)).collect()
+    }
+
     #[test]
-    fn a_search_starts_after_all_earlier_timestamps_whatever_their_order() {
+    fn each_stretch_has_its_own_greatest_timestamp() {
         let index = index_with([10, 50, 20, 30, 60]);
-        assert_eq!(index.search_start_offset(10), None);
-        assert_eq!(index.search_start_offset(11), Some(1));
-        assert_eq!(index.search_start_offset(50), Some(1));
-        assert_eq!(index.search_start_offset(51), Some(4));
-        assert_eq!(index.search_start_offset(61), Some(5));
-        assert_eq!(
-            (index.max_timestamp_below(4), index.max_timestamp_below(0)),
-            (Some((50, 4)), None)
-        );
+        assert_eq!(stretches(&index, 1..4), [(1..2, 50), (2..3, 20), (3..4, 30)]);
+        assert_eq!(stretches(&index, 4..7), [(4..5, 60), (5..7, -1)]);
+        assert_eq!(stretches(&index, 0..0), []);
     }
 
     #[test]
     fn the_index_stays_bounded_and_correct() {
-        let index = index_with(0..5_000);
+        let timestamp_at = |offset: i64| offset * 7_919 % 5_000;
+        let index = index_with((0..5_000).map(timestamp_at));
         assert!(index.entries.len() < ENTRIES_MAX && index.entries.len() > ENTRIES_MAX / 4);
-        for target in [1, 700, 2_500, 4_999] {
-            let from = index.search_start_offset(target).unwrap_or(0);
-            assert!(from <= target && target - from <= 64, "{from} for {target}");
+
+        let mut end = 0;
+        for (offsets, max_timestamp) in stretches(&index, 0..5_000) {
+            assert!(offsets.start == end && offsets.end - end <= 64, "{offsets:?}");
+            end = offsets.end;
+            assert_eq!(offsets.map(timestamp_at).max(), Some(max_timestamp));
         }
+        assert_eq!(end, 5_000);
     }
 
     #[test]
     fn a_truncated_end_forgets_its_largest_timestamp() {
-        let mut index = index_with([10, 20, 90]);
-        assert_eq!((index.max_timestamp(), index.truncate(2)), (90, Some(2)));
-        assert_eq!((index.max_timestamp(), index.search_start_offset(20)), (20, Some(1)));
+        let mut index = index_with([30, 20, 10, 90]);
+        assert_eq!(index.truncate(3), Some(3));
         index.truncate_from_start(1);
-        assert_eq!(index.search_start_offset(15), None);
+        assert_eq!(stretches(&index, 1..4), [(1..2, 20), (2..3, 10), (3..4, -1)]);
+
         let mut bytes = BytesMut::new();
         index.encode(&mut bytes);
         let bytes = bytes.freeze();
         assert_eq!(TimeIndex::decode(&mut bytes.clone()), Some(index.clone()));
         assert_eq!(TimeIndex::decode(&mut bytes.slice(..30)), None);
-        assert_eq!((index.truncate(0), index.max_timestamp()), (None, -1));
+        assert_eq!(index.truncate(0), None);
     }
 }

@@ -47,6 +47,11 @@ impl TransactionIndex {
         self.open.is_empty() && self.unreplicated.is_empty() && self.aborted.is_empty()
     }
 
+    /// Whether a transaction has no marker yet.
+    pub(super) fn has_open(&self) -> bool {
+        !self.open.is_empty()
+    }
+
     /// Adds a transaction with the offset of its first record.
     pub(super) fn begin_transaction(&mut self, producer_id: i64, first_offset: i64) {
         self.open.insert((first_offset, producer_id));

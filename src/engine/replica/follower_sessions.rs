@@ -12,7 +12,7 @@ use super::timers::ReplicaManagerTimer;
 use super::{
     NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint,
 };
-use crate::io::Ctx;
+use crate::io::{Ctx, FETCH_READ_TIME};
 use crate::rpc::RpcTracker;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
@@ -653,8 +653,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Records for the partitions that have some, in turns, up to the limit; the first always gets
-    /// a complete batch.
+    /// Records for the partitions that have some, in turns, up to the limits of bytes and time; the
+    /// first always gets a complete batch.
     fn read_ready_partitions(
         &mut self,
         cx: &mut Ctx,
@@ -664,9 +664,10 @@ impl ReplicaManager {
         responses: &mut Vec<ReplicaFetchResult>,
     ) {
         let mut bytes_left = max_bytes;
+        let mut time_left = FETCH_READ_TIME;
         let mut has_records = false;
         for id in round_robin_order(&session.ready, session.next_partition) {
-            if has_records && bytes_left == 0 {
+            if has_records && (bytes_left == 0 || time_left.is_zero()) {
                 session.next_partition = Some(id);
                 return;
             }
@@ -687,11 +688,12 @@ impl ReplicaManager {
                 // would wait, and never send it again.
                 (ErrorCode::OffsetOutOfRange, Vec::new())
             } else {
-                match replica.log.read(
+                match replica.log.read_timed(
                     cx.log_reader(),
                     slot.offset,
                     limit,
                     replica.log.end_offset(),
+                    &mut time_left,
                 ) {
                     Ok(batches) => (ErrorCode::None, batches),
                     Err(error) => (Self::on_read_error(cx, &error), Vec::new()),

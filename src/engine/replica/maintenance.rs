@@ -51,6 +51,7 @@ impl LogMaintenanceSchedule {
 
     /// Marks a log whose content or settings have changed.
     pub(crate) fn mark_log_changed(&mut self, id: PartitionId, replica: &mut Replica) {
+        replica.log.set_high_watermark(replica.high_watermark);
         if !replica.deadlines.is_touched {
             replica.deadlines.is_touched = true;
             self.touched.push(id);

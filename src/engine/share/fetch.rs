@@ -4,7 +4,7 @@
 //! Deviation from Kafka: the acknowledgements in a fetch are stored before it returns new records.
 
 use crate::coordinator::CoordinatorContext;
-use crate::io::Ctx;
+use crate::io::{Ctx, FETCH_READ_TIME};
 use crate::log::AbortedTransaction;
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::SharePartitionKey;
@@ -21,6 +21,7 @@ use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The result of reading a partition for a member.
 enum ShareLogReadOutcome {
@@ -55,16 +56,25 @@ impl SharePartitionManager {
         let mut results = Vec::new();
         let mut batches = Vec::new();
         let mut bytes = 0;
+        let mut time_left = FETCH_READ_TIME;
         for id in &order {
             let key = SharePartitionKey::new(&member.0, *id);
             let left = limits.max_bytes.saturating_sub(bytes);
-            if left == 0 && bytes > 0 {
+            if (left == 0 || time_left.is_zero()) && bytes > 0 {
                 break;
             }
             let request = &self.requests[&number];
             let outcome = match (request.is_read_authorized(context, *id), request.injected.read) {
                 (true, Some(error)) => ShareLogReadOutcome::Error(error),
-                (true, None) => self.read_partition(cx, context, &key, &member.1, left, &settings),
+                (true, None) => self.read_partition(
+                    cx,
+                    context,
+                    &key,
+                    &member.1,
+                    left,
+                    &mut time_left,
+                    &settings,
+                ),
                 (false, _) => ShareLogReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
             };
             match outcome {
@@ -89,7 +99,8 @@ impl SharePartitionManager {
         let is_urgent = |found: &ShareFetchResult| {
             found.error != ErrorCode::TopicAuthorizationFailed || results.len() == order.len()
         };
-        let is_enough = results.iter().any(is_urgent) || (bytes > 0 && bytes >= limits.min_bytes);
+        let may_wait_for_more = bytes < limits.min_bytes && !time_left.is_zero();
+        let is_enough = results.iter().any(is_urgent) || (bytes > 0 && !may_wait_for_more);
         if !is_enough && !must_respond {
             for id in order {
                 if let Some(partition) =
@@ -160,6 +171,7 @@ impl SharePartitionManager {
         key: &SharePartitionKey,
         member: &Arc<str>,
         max_bytes: usize,
+        time_left: &mut Duration,
         settings: &ShareGroupConfig,
     ) -> ShareLogReadOutcome {
         let leader_epoch = match served_leader_epoch(context, key.partition) {
@@ -205,12 +217,15 @@ impl SharePartitionManager {
                 break ShareLogReadOutcome::Empty;
             }
 
-            let results = match replica.log.read(cx.log_reader(), from, max_bytes, limit) {
-                Ok(results) => results,
-                Err(error) => {
-                    break ShareLogReadOutcome::Error(ReplicaManager::on_read_error(cx, &error));
-                }
-            };
+            let results =
+                match replica.log.read_timed(cx.log_reader(), from, max_bytes, limit, time_left) {
+                    Ok(results) => results,
+                    Err(error) => {
+                        break ShareLogReadOutcome::Error(ReplicaManager::on_read_error(
+                            cx, &error,
+                        ));
+                    }
+                };
             let Some(last) = results.last() else {
                 partition.in_flight.archive_available_until(limit);
                 continue;

@@ -8,7 +8,7 @@
 use bytes::Bytes;
 use lz4_flex::frame::{BlockMode, FrameDecoder, FrameEncoder, FrameInfo};
 use std::cell::Cell;
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, BufReader, Cursor, Read, Write};
 
 /// The maximum decompressed size of a batch, in bytes. Kafka's only limit is the heap; a batch has
 /// 1 MiB by default (`message.max.bytes`).
@@ -151,6 +151,27 @@ impl Compression {
         result
     }
 
+    /// A reader that decompresses bytes as they are read, up to [`MAX_DECOMPRESSED_BYTES`]. Snappy
+    /// is decompressed at once.
+    ///
+    /// # Errors
+    /// If the codec fails before the first read.
+    pub(crate) fn reader(self, compressed: &[u8]) -> Result<Box<dyn BufRead + '_>, BatchBodyError> {
+        fn bounded<'a>(decoder: impl Read + 'a) -> Box<dyn BufRead + 'a> {
+            Box::new(BufReader::new(decoder.take(MAX_DECOMPRESSED_BYTES as u64)))
+        }
+
+        Ok(match self {
+            Compression::None => Box::new(compressed),
+            Compression::Gzip => bounded(flate2::bufread::MultiGzDecoder::new(compressed)),
+            Compression::Snappy => {
+                Box::new(Cursor::new(self.decompress_up_to(compressed, MAX_DECOMPRESSED_BYTES)?))
+            }
+            Compression::Lz4 => bounded(FrameDecoder::new(StrictEofReader(compressed))),
+            Compression::Zstd => bounded(zstd_decoder(compressed)?),
+        })
+    }
+
     /// Decompresses into an empty vector. After an error its content is undefined.
     fn decompress_into(
         self,
@@ -158,7 +179,6 @@ impl Compression {
         plain: &mut Vec<u8>,
         limit: usize,
     ) -> Result<(), BatchBodyError> {
-        let corrupt_error = |error: std::io::Error| BatchBodyError::Compression(error.to_string());
         match self {
             Compression::None => plain.extend_from_slice(compressed),
             Compression::Gzip => {
@@ -168,15 +188,18 @@ impl Compression {
             Compression::Lz4 => {
                 read_up_to(FrameDecoder::new(StrictEofReader(compressed)), plain, limit)?
             }
-            Compression::Zstd => {
-                let mut decoder =
-                    zstd::stream::read::Decoder::with_buffer(compressed).map_err(corrupt_error)?;
-                decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(corrupt_error)?;
-                read_up_to(decoder, plain, limit)?;
-            }
+            Compression::Zstd => read_up_to(zstd_decoder(compressed)?, plain, limit)?,
         }
         Ok(())
     }
+}
+
+fn zstd_decoder(compressed: &[u8]) -> Result<impl Read, BatchBodyError> {
+    let corrupt_error = |error: io::Error| BatchBodyError::Compression(error.to_string());
+    let mut decoder =
+        zstd::stream::read::Decoder::with_buffer(compressed).map_err(corrupt_error)?;
+    decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(corrupt_error)?;
+    Ok(decoder)
 }
 
 fn read_up_to(from: impl Read, plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {

@@ -29,6 +29,7 @@ mod vacuum;
 mod writer;
 
 use crate::flush::{StorageFlushChanges, StoredLogMetadata, VALUE_SIZE};
+use crate::read_limit::ReadLimit;
 pub(crate) use open::{OpenedDatabase, open_or_repair};
 use redb::{
     Database, ReadOnlyTable, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
@@ -314,7 +315,7 @@ impl LogDatabase {
 
     /// Adds the batches from the one with the first of these offsets (or the first after it) to the
     /// last one that ends within them: the first in any case, more while their total size stays
-    /// within `max_bytes`. Returns whether there are no more.
+    /// within the limit. Returns whether there are no more.
     ///
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] where the first of them cannot be read.
@@ -322,16 +323,16 @@ impl LogDatabase {
         &self,
         log: LogId,
         within: Range<i64>,
-        max_bytes: usize,
+        limit: ReadLimit,
         into: &mut Vec<Batch>,
     ) -> Result<bool> {
         let (intact, is_all) = self.range_before_damage(log, within)?;
         let before = into.len();
-        match catch_redb_panic(|| self.read_intact(log, intact.clone(), max_bytes, into)) {
+        match catch_redb_panic(|| self.read_intact(log, intact.clone(), limit, into)) {
             Ok(is_complete) => Ok(is_complete && is_all),
             Err(DatabaseError::Damaged(_)) => {
                 into.truncate(before);
-                Ok(self.read_damaged_log(log, intact, max_bytes, into)? && is_all)
+                Ok(self.read_damaged_log(log, intact, limit.max_bytes, into)? && is_all)
             }
             Err(error) => Err(error),
         }
@@ -351,11 +352,11 @@ impl LogDatabase {
         &self,
         log: LogId,
         within: Range<i64>,
-        max_bytes: usize,
+        limit: ReadLimit,
         into: &mut Vec<Batch>,
     ) -> Result<bool> {
         let Some(database) = self.database() else { return Ok(true) };
-        self.snapshot.get_or_open(&database)?.read(log, within, max_bytes, into)
+        self.snapshot.get_or_open(&database)?.read(log, within, limit, into)
     }
 
     /// Flips the last byte of the batch that holds an offset, or of the last one, as a bad sector

@@ -15,6 +15,7 @@ use super::{
 use crate::checksummed_file::checksums_path;
 use crate::files::DataFile;
 use crate::flush::{StorageFlushChanges, StoredLogMetadata, UnflushedLogChanges};
+use crate::read_limit::ReadLimit;
 use crate::tail::{LogOffsetBounds, collect_within_max_bytes, meta_key_prefix, visit_headers};
 use crate::{WriteSeq, batch_size, files, lock_unpoisoned};
 use bytes::Bytes;
@@ -116,7 +117,7 @@ impl LogDatabase {
             let next = self.next_batch_start(log, at, within.end)?;
             let mut batches = Vec::new();
             let hole = match catch_redb_panic(|| {
-                self.read_intact(log, at..next, usize::MAX, &mut batches)
+                self.read_intact(log, at..next, ReadLimit::NONE, &mut batches)
             }) {
                 Ok(_) => next..next,
                 Err(DatabaseError::Damaged(_)) => {
@@ -164,7 +165,9 @@ impl LogDatabase {
         let mut at = within.start;
         loop {
             let mut one = Vec::new();
-            match catch_redb_panic(|| self.read_intact(log, at..within.end, 1, &mut one)) {
+            match catch_redb_panic(|| {
+                self.read_intact(log, at..within.end, ReadLimit::ONE_BATCH, &mut one)
+            }) {
                 Ok(_) if one.is_empty() => return Ok(within.end),
                 Ok(_) => at = one[0].header.next_offset(),
                 Err(DatabaseError::Damaged(_)) => return Ok(at),

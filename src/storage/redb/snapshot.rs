@@ -9,6 +9,7 @@ use super::stream::{read_stream, scan_stream};
 use super::{DATA, DbReadSnapshot, INDEX, LOGS, Result};
 use crate::flush::StoredLogMetadata;
 use crate::lock_unpoisoned;
+use crate::read_limit::ReadLimit;
 use crate::tail::{collect_within_max_bytes, visit_headers};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
@@ -38,23 +39,23 @@ impl DbReadSnapshot {
         &self,
         log: LogId,
         within: Range<i64>,
-        max_bytes: usize,
+        limit: ReadLimit,
         into: &mut Vec<Batch>,
     ) -> Result<bool> {
         let mut from = within.start;
         if let Some(rewritten) = &self.rewritten {
             let mut runs = StoredCompactedBatchCursor::starting_at(rewritten, log, within.clone())?;
             while let Some(run) = runs.next_run()? {
-                let complete = read_stream(self, log, from..run.first, max_bytes, into)?
-                    && collect_within_max_bytes(run.batches.iter(), max_bytes, into);
-                if !complete {
+                let complete = read_stream(self, log, from..run.first, limit, into)?
+                    && collect_within_max_bytes(run.batches.iter(), limit.max_bytes, into);
+                if !complete || limit.is_out_of_time(into) {
                     return Ok(false);
                 }
                 from = run.next;
             }
         }
 
-        read_stream(self, log, from..within.end, max_bytes, into)
+        read_stream(self, log, from..within.end, limit, into)
     }
 
     /// [`LogDatabase::scan_headers`](super::LogDatabase::scan_headers) where nothing is damaged.

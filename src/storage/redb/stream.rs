@@ -1,6 +1,7 @@
 //! Reads a log's stream of bytes: from the index to a value, from there batch by batch.
 
 use super::{DatabaseError, DbReadSnapshot, Result, VALUE_SIZE};
+use crate::read_limit::ReadLimit;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;
@@ -40,15 +41,16 @@ pub(super) fn scan_stream(
 }
 
 /// Appends the batches of a log's stream `within` a range of offsets to `into`, whose batches count
-/// towards `max_bytes`. Returns false if that limit has ended the read. [`DbReadSnapshot::read`]
+/// towards the limit. Returns false if that limit has ended the read. [`DbReadSnapshot::read`]
 /// also reads rewritten batches.
 pub(super) fn read_stream(
     tables: &DbReadSnapshot,
     log: LogId,
     within: Range<i64>,
-    max_bytes: usize,
+    limit: ReadLimit,
     into: &mut Vec<Batch>,
 ) -> Result<bool> {
+    let max_bytes = limit.max_bytes;
     if within.is_empty() {
         return Ok(true);
     }
@@ -83,6 +85,10 @@ pub(super) fn read_stream(
         if scanner.scan_buffer(&buffer)?.is_break() {
             break;
         }
+        if !scanner.is_first && limit.is_past_deadline() {
+            scanner.is_full = true;
+            break;
+        }
     }
 
     let bytes = buffer.freeze();
@@ -105,7 +111,7 @@ struct StoredBatchRangeScanner {
     max_bytes: usize,
     /// The next batch is taken whatever its size.
     is_first: bool,
-    /// Another batch did not fit.
+    /// The limit has ended the read.
     is_full: bool,
     /// Where the next batch begins; may lie beyond the buffer.
     at: usize,

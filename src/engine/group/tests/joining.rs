@@ -334,6 +334,43 @@ fn the_next_coordinator_continues_the_last_generation() {
 }
 
 #[test]
+fn coordinators_share_what_a_step_may_load_and_continue_without_a_pause() {
+    let mut cluster = Cluster::with_config(|config| {
+        config.offsets_topic_num_partitions = 6;
+        config.offset_metadata_max_bytes = 1_000_000;
+    });
+    // The groups "0" to "5" are in different partitions. Only the last has a short log.
+    for (group, size) in (0..).zip([200_000, 200_000, 200_000, 200_000, 200_000, 10]) {
+        let partition = m::offset_commit_request::OffsetCommitRequestPartition::default()
+            .with_committed_metadata(Some(to_str_bytes(&"m".repeat(size))));
+        let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
+            .with_name(m::TopicName(to_str_bytes(super::TOPIC)))
+            .with_partitions(vec![partition]);
+        let commit = m::OffsetCommitRequest::default()
+            .with_group_id(m::GroupId(to_str_bytes(&format!("{group}"))))
+            .with_generation_id_or_member_epoch(-1)
+            .with_topics(vec![topic]);
+        cluster.request(8, Request::OffsetCommit(commit));
+    }
+
+    cluster.kill(1);
+    cluster.start(1);
+    let step = |cluster: &mut Cluster| assert!(cluster.run_next(cluster.now.plus_millis(60_000)));
+    let active = |cluster: &Cluster| cluster.shards().map(|shard| shard.is_active()).collect();
+    while cluster.shards().next().is_none() {
+        step(&mut cluster);
+    }
+    let at_first: Vec<bool> = active(&cluster);
+    assert_eq!(at_first, [true, false, false, false, false, true]);
+
+    let began_at = cluster.now;
+    while active(&cluster) != [true; 6] {
+        step(&mut cluster);
+    }
+    assert_eq!(cluster.now, began_at);
+}
+
+#[test]
 fn a_loading_coordinator_accepts_heartbeats() {
     let mut cluster = Cluster::with_config(|config| config.offset_metadata_max_bytes = 1_000_000);
     let (a, _) = cluster.join_two_members();

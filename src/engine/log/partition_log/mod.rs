@@ -79,6 +79,8 @@ pub struct PartitionLog {
     pub(super) time_index: TimeIndex,
     /// The offsets of the stored checkpoints, ascending.
     pub(super) checkpoints: Vec<i64>,
+    /// The replica's high watermark at its last write; −1 before that, and in the metadata log.
+    pub(super) high_watermark: i64,
     pub(super) bytes_since_checkpoint: u64,
     pub(super) last_batch: Option<BatchFingerprint>,
     /// The log is compacted below this offset.
@@ -110,6 +112,7 @@ impl PartitionLog {
             segments: LogSegments::new(offset),
             time_index: TimeIndex::default(),
             checkpoints: Vec::new(),
+            high_watermark: -1,
             bytes_since_checkpoint: 0,
             last_batch: None,
             clean_end: offset,

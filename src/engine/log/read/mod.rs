@@ -1,13 +1,15 @@
 //! Reads from a log: batches for Fetch, offsets for ListOffsets.
 //!
 //! Invariants: batches are returned complete and as stored. Only ListOffsets by timestamp decodes
-//! them, one at a time.
+//! them, one at a time, and only up to the record that it finds.
 
 use crate::io::{LogReadError, LogReader};
 use crate::log::partition_log::PartitionLog;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
-use kafkarium_protocol::records;
-use std::ops::ControlFlow;
+use kafkarium_protocol::records::{self, RecordTimestamp};
+use std::cmp::Reverse;
+use std::ops::{ControlFlow, Range};
+use std::time::Duration;
 
 /// The result of a search by timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,11 +35,27 @@ impl PartitionLog {
         max_bytes: usize,
         limit_offset: i64,
     ) -> Result<Vec<Batch>, LogReadError> {
+        let mut unlimited = Duration::MAX;
+        self.read_timed(read, from, max_bytes, limit_offset, &mut unlimited)
+    }
+
+    /// [`PartitionLog::read`] for a fetch, which may end early as [`LogReader::read_timed`] does.
+    ///
+    /// # Errors
+    /// If the log cannot be read.
+    pub(crate) fn read_timed(
+        &self,
+        read: &dyn LogReader,
+        from: i64,
+        max_bytes: usize,
+        limit_offset: i64,
+        time_left: &mut Duration,
+    ) -> Result<Vec<Batch>, LogReadError> {
         if from >= limit_offset || from >= self.end_offset {
             return Ok(Vec::new());
         }
 
-        let mut batches = read.read(self.id, from, max_bytes)?;
+        let mut batches = read.read_timed(self.id, from, max_bytes, time_left)?;
         while batches.last().is_some_and(|batch| batch.header.next_offset() > limit_offset) {
             batches.pop();
         }
@@ -53,7 +71,7 @@ impl PartitionLog {
         read: &dyn LogReader,
         offset: i64,
     ) -> Result<Option<BatchHeader>, LogReadError> {
-        self.find_batch_header(read, offset, |_| true)
+        self.find_batch_header(read, offset..i64::MAX, |_| true)
     }
 
     /// The first record below `limit_offset` whose timestamp is at least `timestamp_ms`.
@@ -66,32 +84,29 @@ impl PartitionLog {
         timestamp_ms: i64,
         limit_offset: i64,
     ) -> Result<Option<TimestampAndOffset>, LogReadError> {
-        if timestamp_ms > self.time_index.max_timestamp() {
-            return Ok(None);
-        }
+        let is_wanted = |header: &BatchHeader| header.max_timestamp >= timestamp_ms;
+        let stretches = self.time_index.stretches(self.start_offset..limit_offset);
 
-        let mut from = self
-            .time_index
-            .search_start_offset(timestamp_ms)
-            .unwrap_or(self.start_offset)
-            .max(self.start_offset);
-        loop {
-            let found = self.find_batch_header(read, from, |header| {
-                // The search also stops at the limit.
-                header.base_offset >= limit_offset || header.max_timestamp >= timestamp_ms
-            })?;
-            let Some(header) = found.filter(|header| header.base_offset < limit_offset) else {
-                return Ok(None);
-            };
+        for stretch in stretches.filter(|stretch| stretch.max_timestamp >= timestamp_ms) {
+            let mut offsets = stretch.offsets;
+            while let Some(header) = self.find_batch_header(read, offsets.clone(), is_wanted)? {
+                let found = self.visit_timestamps(read, &header, |record| {
+                    if record.timestamp >= timestamp_ms {
+                        return ControlFlow::Break(record);
+                    }
+                    ControlFlow::Continue(())
+                })?;
+                if let Some(RecordTimestamp { offset, timestamp }) = found {
+                    let leader_epoch = header.leader_epoch;
+                    let found = TimestampAndOffset { offset, timestamp, leader_epoch };
+                    return Ok((offset < limit_offset).then_some(found));
+                }
 
-            let record = self
-                .find_record_by_timestamp(read, &header, |timestamp| timestamp >= timestamp_ms)?;
-            if let Some(record) = record {
-                return Ok(Some(record).filter(|record| record.offset < limit_offset));
+                // The matching records of this batch were deleted.
+                offsets.start = header.next_offset();
             }
-            // All matching records are before the log start offset.
-            from = header.next_offset();
         }
+        Ok(None)
     }
 
     /// The first of the records below `limit_offset` that have the largest timestamp (ListOffsets
@@ -104,53 +119,67 @@ impl PartitionLog {
         read: &dyn LogReader,
         limit_offset: i64,
     ) -> Result<Option<TimestampAndOffset>, LogReadError> {
-        // The index has the largest timestamp up to its last entry below the limit, and the headers
-        // have the rest.
-        let indexed = self.time_index.max_timestamp_below(limit_offset);
-        let (mut largest, unindexed_from) = indexed.unwrap_or((-1, self.start_offset));
-        let from = unindexed_from.max(self.start_offset);
-        read.scan_headers(self.id, from, &mut |header| {
-            if header.base_offset >= limit_offset {
-                return ControlFlow::Break(());
+        // The index has only upper bounds. Usually the first stretch in this order reaches its own.
+        let mut stretches: Vec<_> =
+            self.time_index.stretches(self.start_offset..limit_offset).collect();
+        stretches.sort_by_key(|stretch| Reverse(stretch.max_timestamp));
+
+        let mut largest = -1;
+        for stretch in stretches {
+            if stretch.max_timestamp <= largest {
+                break;
             }
-            largest = largest.max(header.max_timestamp);
-            ControlFlow::Continue(())
-        })?;
+            largest = largest.max(self.max_timestamp_in(read, stretch.offsets)?);
+        }
+
         if largest < 0 {
             return Ok(None);
         }
+        self.offset_for_time(read, largest, limit_offset)
+    }
 
-        if let Some(found) = self.offset_for_time(read, largest, limit_offset)? {
-            return Ok(Some(found));
-        }
-
-        // The record with the largest indexed timestamp was deleted, so the remaining log has to be
-        // searched.
-        let mut best: Option<BatchHeader> = None;
-        read.scan_headers(self.id, self.start_offset, &mut |header| {
-            if header.base_offset >= limit_offset {
+    /// The largest timestamp of the records in a range of offsets; −1 if none has one.
+    fn max_timestamp_in(
+        &self,
+        read: &dyn LogReader,
+        offsets: Range<i64>,
+    ) -> Result<i64, LogReadError> {
+        let mut largest = -1;
+        let mut partly_deleted = None;
+        read.scan_headers(self.id, offsets.start, &mut |header| {
+            if header.base_offset >= offsets.end {
                 return ControlFlow::Break(());
             }
-            if header.max_timestamp >= 0
-                && best.is_none_or(|best| header.max_timestamp > best.max_timestamp)
-            {
-                best = Some(*header);
+            if header.base_offset < self.start_offset {
+                partly_deleted = Some(*header);
+            } else if header.record_count > 0 {
+                largest = largest.max(header.max_timestamp);
             }
             ControlFlow::Continue(())
         })?;
-        let Some(best) = best else { return Ok(None) };
-        self.offset_for_time(read, best.max_timestamp, limit_offset)
+
+        // Its header may have the timestamp of a record below the log start offset.
+        if let Some(header) = partly_deleted {
+            self.visit_timestamps::<()>(read, &header, |record| {
+                largest = largest.max(record.timestamp);
+                ControlFlow::Continue(())
+            })?;
+        }
+        Ok(largest)
     }
 
-    /// The first header that matches, from the batch with an offset on.
+    /// The first header that matches, among the batches with offsets in a range.
     fn find_batch_header(
         &self,
         read: &dyn LogReader,
-        from: i64,
+        offsets: Range<i64>,
         predicate: impl Fn(&BatchHeader) -> bool,
     ) -> Result<Option<BatchHeader>, LogReadError> {
         let mut found = None;
-        read.scan_headers(self.id, from, &mut |header| {
+        read.scan_headers(self.id, offsets.start, &mut |header| {
+            if header.base_offset >= offsets.end {
+                return ControlFlow::Break(());
+            }
             if predicate(header) {
                 found = Some(*header);
                 return ControlFlow::Break(());
@@ -160,34 +189,29 @@ impl PartitionLog {
         Ok(found)
     }
 
-    /// The first record in a batch that is in the log and has a wanted timestamp. An unreadable
-    /// body counts as one record.
-    fn find_record_by_timestamp(
+    /// Visits the records of a batch that are in the log, until `visit` breaks with a value. An
+    /// unreadable body counts as one record.
+    fn visit_timestamps<T>(
         &self,
         read: &dyn LogReader,
         header: &BatchHeader,
-        predicate: impl Fn(i64) -> bool,
-    ) -> Result<Option<TimestampAndOffset>, LogReadError> {
-        let leader_epoch = header.leader_epoch;
+        mut visit: impl FnMut(RecordTimestamp) -> ControlFlow<T>,
+    ) -> Result<Option<T>, LogReadError> {
         // A read returns its first batch whatever the limit.
-        let batch = read.read(self.id, header.base_offset, 1)?.into_iter().next();
-        let Some(Ok(records)) = batch.map(|batch| records::decode(&batch)) else {
-            let offset = header.base_offset.max(self.start_offset);
-            return Ok(Some(TimestampAndOffset {
-                offset,
-                timestamp: header.max_timestamp,
-                leader_epoch,
-            }));
-        };
+        if let Some(batch) = read.read(self.id, header.base_offset, 1)?.first() {
+            let visited = records::visit_timestamps(batch, |record| {
+                if record.offset < self.start_offset {
+                    return ControlFlow::Continue(());
+                }
+                visit(record)
+            });
+            if let Ok(value) = visited {
+                return Ok(value);
+            }
+        }
 
-        let record = records
-            .into_iter()
-            .find(|record| record.offset >= self.start_offset && predicate(record.timestamp));
-        Ok(record.map(|record| TimestampAndOffset {
-            offset: record.offset,
-            timestamp: record.timestamp,
-            leader_epoch,
-        }))
+        let offset = header.base_offset.max(self.start_offset);
+        Ok(visit(RecordTimestamp { offset, timestamp: header.max_timestamp }).break_value())
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests reads: complete batches within limits, and records by timestamp.
 
-use crate::log::testing::{NOW_MS, TestLog, batch_at_times};
+use crate::log::testing::{NOW_MS, ReadCountingStore, TestLog, batch_at_times};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::records::{BatchBuilder, Compression};
 
@@ -20,6 +20,14 @@ fn max_timestamp(fixture: &TestLog, limit: i64) -> Option<(i64, i64)> {
     let found =
         fixture.log.offset_of_max_timestamp(&fixture.harness.store, limit).expect("readable");
     found.map(|found| (found.offset, found.timestamp))
+}
+
+/// The number of headers that a search by time and one for the largest timestamp read together.
+fn headers_read_by_searches(fixture: &TestLog, timestamp: i64) -> usize {
+    let counting = ReadCountingStore::new(&fixture.harness.store);
+    fixture.log.offset_for_time(&counting, timestamp, i64::MAX).expect("readable");
+    fixture.log.offset_of_max_timestamp(&counting, i64::MAX).expect("readable");
+    counting.headers.get()
 }
 
 #[test]
@@ -77,6 +85,8 @@ fn the_largest_remaining_timestamp_is_found_after_a_trim() {
     }
     fixture.trim(2);
     assert_eq!(max_timestamp(&fixture, 99), Some((3, 30)));
+    fixture.trim(5);
+    assert_eq!(max_timestamp(&fixture, 99), Some((5, 20)), "within a batch");
 }
 
 #[test]
@@ -112,6 +122,26 @@ fn a_long_log_is_not_read_from_its_beginning() {
             Some((target, NOW_MS + target))
         );
     }
-    assert!(fixture.log.time_index.search_start_offset(NOW_MS + 99).is_some_and(|from| from > 90));
+    assert!(headers_read_by_searches(&fixture, NOW_MS + 99) < 20);
     assert_eq!(max_timestamp(&fixture, 50), Some((49, NOW_MS + 49)));
+}
+
+#[test]
+fn a_deleted_record_from_the_future_does_not_make_searches_read_the_whole_log() {
+    let mut fixture = TestLog::new();
+    let value = vec![7; 20_000];
+    for timestamp in [NOW_MS + 9_000].into_iter().chain(NOW_MS + 1..NOW_MS + 200) {
+        let batch = BatchBuilder::new().with_keyless_record(timestamp, &value).build();
+        fixture.append(1, batch.expect("a batch")).expect("appended");
+    }
+    fixture.trim(1);
+
+    for _ in 0..2 {
+        assert_eq!(offset_for_time(&fixture, NOW_MS + 150, 999), Some((150, NOW_MS + 150)));
+        assert_eq!(offset_for_time(&fixture, NOW_MS + 500, 999), None);
+        assert_eq!(max_timestamp(&fixture, 999), Some((199, NOW_MS + 199)));
+        assert!(headers_read_by_searches(&fixture, NOW_MS + 150) < 40);
+        assert!(headers_read_by_searches(&fixture, NOW_MS + 500) < 40);
+        fixture.restart();
+    }
 }

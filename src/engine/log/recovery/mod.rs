@@ -20,10 +20,13 @@ use kafkarium_protocol::batch::BatchHeader;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-const VERSION: u8 = 1;
+/// Version 1 has the same fields, but each timestamp of its index also covers all earlier batches.
+/// A program that expects this would miss records with ours, so ours has another number.
+const VERSION: u8 = 2;
 /// The number of bytes after which a checkpoint is written.
 const CHECKPOINT_BYTES: u64 = 16 * 1024 * 1024;
-/// The number of checkpoints that are kept, for truncations to before the last one.
+/// This many of the newest checkpoints are kept, for truncations to before the last one. So is the
+/// newest one up to the high watermark, since only an unclean election truncates below that.
 const CHECKPOINTS_TO_RETAIN: usize = 3;
 
 /// The state of a log up to an offset, without its leader epochs, which are stored separately.
@@ -37,10 +40,10 @@ struct LogRecoveryCheckpoint {
 }
 
 impl LogRecoveryCheckpoint {
-    /// Reads [`PartitionLog::encode_checkpoint`]; `None` if the bytes are invalid or of another
-    /// version.
+    /// Reads [`PartitionLog::encode_checkpoint`]; `None` if the bytes are invalid or of an
+    /// unknown version.
     fn decode(offset: i64, mut from: Bytes, config: &TopicConfig) -> Option<LogRecoveryCheckpoint> {
-        if from.try_get_u8().ok()? != VERSION {
+        if !(1..=VERSION).contains(&from.try_get_u8().ok()?) {
             return None;
         }
 
@@ -169,7 +172,13 @@ impl PartitionLog {
 
     /// Rebuilds the state of producers from the store.
     pub(super) fn rebuild_producers(&mut self, read: &dyn LogReader) -> Result<(), LogReadError> {
-        let checkpoint = self.read_last_checkpoint(read, &TopicConfig::default())?;
+        let mut checkpoint = self.read_last_checkpoint(read, &TopicConfig::default())?;
+        // The marker of a transaction that is open in it may be among the deleted records. Then
+        // nothing would ever end that transaction.
+        checkpoint.take_if(|checkpoint| {
+            checkpoint.offset < self.start_offset && checkpoint.producers.transactions.has_open()
+        });
+
         let from = checkpoint
             .as_ref()
             .map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
@@ -198,12 +207,14 @@ impl PartitionLog {
         read: &dyn LogReader,
         checkpoint_offset: i64,
     ) -> Result<(), LogReadError> {
+        // A pass removes such a marker only after an earlier one has passed it, so a log that was
+        // never cleaned needs no read. Today's `cleanup.policy` would not show that.
+        let end = checkpoint_offset.min(self.clean_end);
+
         let mut removed = BTreeSet::new();
-        for aborted in
-            self.producers.transactions.aborted_between(self.start_offset, checkpoint_offset)
-        {
+        for aborted in self.producers.transactions.aborted_between(self.start_offset, end) {
             let marker_offset = aborted.last_offset;
-            if marker_offset >= checkpoint_offset {
+            if marker_offset >= end {
                 continue;
             }
 
@@ -253,7 +264,7 @@ impl PartitionLog {
         self.bytes_since_checkpoint > 0 || !is_covered
     }
 
-    /// Writes a checkpoint at the log end, and deletes the oldest one if there are too many.
+    /// Writes a checkpoint at the log end, and deletes those that are not needed any more.
     pub(super) fn write_checkpoint(&mut self, cx: &mut Ctx<'_>) {
         self.bytes_since_checkpoint = 0;
         // Recovery from this checkpoint does not read the headers that would correct the epochs.
@@ -272,10 +283,18 @@ impl PartitionLog {
         self.write_storage_op(cx, StorageOp::PutMeta { key, value: self.encode_checkpoint() });
         self.checkpoints.push(self.end_offset);
 
-        if self.checkpoints.len() > CHECKPOINTS_TO_RETAIN {
-            let oldest = self.checkpoints.remove(0);
-            self.delete_checkpoint(cx, oldest);
+        let old_count = self.checkpoints.len().saturating_sub(CHECKPOINTS_TO_RETAIN);
+        let committed = self.checkpoints.iter().copied().rfind(|&at| at <= self.high_watermark);
+        let unneeded: Vec<i64> =
+            self.checkpoints.extract_if(..old_count, |at| Some(*at) != committed).collect();
+        for offset in unneeded {
+            self.delete_checkpoint(cx, offset);
         }
+    }
+
+    /// Sets the replica's high watermark, which decides which old checkpoint is kept.
+    pub(crate) fn set_high_watermark(&mut self, high_watermark: i64) {
+        self.high_watermark = high_watermark;
     }
 
     /// Writes a checkpoint if enough was appended since the last one.

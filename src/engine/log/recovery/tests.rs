@@ -3,54 +3,10 @@
 use super::*;
 use crate::io::{Effect, LogStore};
 use crate::log::testing::{
-    LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch,
+    LOG, ReadCountingStore, TestLog, idempotent_batch, marker, plain_batch, transactional_batch,
 };
 use crate::observe::{BrokerEvent, EventKind};
 use crate::testing::MemoryStore;
-use std::cell::Cell;
-
-/// A store that counts the headers that are read.
-struct ReadCountingStore<'a> {
-    store: &'a MemoryStore,
-    headers: Cell<usize>,
-}
-
-impl LogReader for ReadCountingStore<'_> {
-    fn log_summaries(&self) -> Vec<StoreLogSummary> {
-        self.store.log_summaries()
-    }
-    fn read(
-        &self,
-        log: kafkarium_protocol::ids::LogId,
-        from: i64,
-        max: usize,
-    ) -> Result<Vec<kafkarium_protocol::batch::Batch>, LogReadError> {
-        self.store.read(log, from, max)
-    }
-    fn scan_headers(
-        &self,
-        log: kafkarium_protocol::ids::LogId,
-        from: i64,
-        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
-    ) -> Result<(), LogReadError> {
-        self.store.scan_headers(log, from, &mut |header| {
-            self.headers.set(self.headers.get() + 1);
-            visit(header)
-        })
-    }
-    fn meta_value(&self, key: &str) -> Option<Bytes> {
-        self.store.meta_value(key)
-    }
-    fn meta_keys(&self, prefix: &str) -> Vec<String> {
-        self.store.meta_keys(prefix)
-    }
-    fn has_write_capacity(&self) -> bool {
-        true
-    }
-    fn was_closed_cleanly(&self) -> bool {
-        true
-    }
-}
 
 fn assert_same(recovered: &PartitionLog, live: &PartitionLog) {
     assert_eq!(
@@ -102,7 +58,7 @@ fn recovery_gives_the_same_state_with_and_without_checkpoints() {
 #[test]
 fn recovery_reads_what_came_after_the_last_checkpoint() {
     let fixture = busy_log();
-    let counting = ReadCountingStore { store: &fixture.harness.store, headers: Cell::new(0) };
+    let counting = ReadCountingStore::new(&fixture.harness.store);
     let info = counting.log_summaries().remove(0);
     PartitionLog::recover(&info, &counting, &fixture.config).expect("readable");
     assert!(
@@ -238,4 +194,80 @@ fn a_duplicate_that_kafka_forgets_in_a_restart_is_reported() {
     assert_eq!([0, 1, 0].map(|sequence| is_reported(false, sequence)), [false; 3]);
     assert!(!is_reported(true, 1), "Kafka remembers the last batch");
     assert!(is_reported(true, 0));
+}
+
+/// The number of headers that are read to rebuild the producers, as a truncation does.
+fn headers_read_by_rebuild(fixture: &TestLog) -> usize {
+    let counting = ReadCountingStore::new(&fixture.harness.store);
+    let mut log = fixture.log.clone();
+    log.rebuild_producers(&counting).expect("readable");
+    assert_eq!(log.producers, fixture.log.producers);
+    counting.headers.get()
+}
+
+#[test]
+fn a_checkpoint_below_the_high_watermark_outlasts_any_number_of_newer_ones() {
+    let mut fixture = TestLog::new();
+    let append_and_checkpoint = |fixture: &mut TestLog, sequences: std::ops::Range<i32>| {
+        for sequence in sequences {
+            fixture.append(1, idempotent_batch(4, 0, sequence, 1)).expect("appended");
+        }
+        fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
+    };
+    append_and_checkpoint(&mut fixture, 0..40);
+    append_and_checkpoint(&mut fixture, 40..50);
+
+    fixture.log.set_high_watermark(52);
+    for first in (50..100).step_by(10) {
+        append_and_checkpoint(&mut fixture, first..first + 10);
+    }
+    assert_eq!(fixture.recovered().checkpoints, [50, 80, 90, 100]);
+
+    let mut truncated = fixture.clone();
+    truncated.truncate(52);
+    assert_eq!(headers_read_by_rebuild(&truncated), 3, "one to check it, and two after it");
+
+    fixture.log.set_high_watermark(100);
+    append_and_checkpoint(&mut fixture, 100..110);
+    assert_eq!(fixture.recovered().checkpoints, [90, 100, 110]);
+}
+
+#[test]
+fn a_truncation_does_not_look_up_the_markers_of_a_log_that_was_never_cleaned() {
+    let mut fixture = TestLog::new();
+    for sequence in 0..50 {
+        fixture.append(1, transactional_batch(5, 0, sequence, 1)).expect("appended");
+        fixture.append_internal(1, vec![marker(5, 0, false)]).expect("appended");
+    }
+    fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
+
+    assert_eq!(headers_read_by_rebuild(&fixture), 1, "that of the checkpoint's last batch");
+    assert_eq!(fixture.log.aborted_transactions(0, 100).len(), 50);
+}
+
+#[test]
+fn a_truncation_does_not_reopen_a_transaction_whose_marker_was_deleted() {
+    let mut fixture = TestLog::new();
+    fixture.append(1, transactional_batch(5, 0, 0, 1)).expect("appended");
+    fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
+    fixture.append_internal(1, vec![marker(5, 0, true)]).expect("appended");
+    for sequence in 0..4 {
+        fixture.append(1, idempotent_batch(4, 0, sequence, 1)).expect("appended");
+    }
+
+    fixture.trim(3);
+    fixture.truncate(5);
+    assert_eq!(fixture.log.last_stable_offset(5), 5);
+}
+
+#[test]
+fn a_checkpoint_of_version_1_loads() {
+    let mut fixture = busy_log();
+    let offset = *fixture.log.checkpoints.last().expect("it has rolled");
+    let key = fixture.log.checkpoint_key(offset);
+    let mut value = fixture.harness.store.meta_value(&key).expect("written").to_vec();
+    value[0] = 1;
+    fixture.harness.store.write(StorageOp::PutMeta { key, value: value.into() });
+
+    assert_eq!(fixture.recovered().replayed_from, offset);
 }

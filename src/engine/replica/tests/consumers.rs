@@ -211,6 +211,41 @@ fn a_session_returns_only_changed_partitions() {
 }
 
 #[test]
+fn a_fetch_that_has_used_up_its_time_responds_and_continues_with_the_next_partition() {
+    let mut world = World::with_topic(1, &[1]);
+    world.create_partition(PartitionId::new(TOPIC, 1), &[1]);
+    world.run_until_idle();
+    for partition in [0, 0, 1, 1] {
+        let batch = BatchBuilder::new().with_keyless_record(1, b"a").build().expect("a batch");
+        let data = m::produce_request::PartitionProduceData::default()
+            .with_index(partition)
+            .with_records(Some(batch.to_bytes()));
+        let topic = m::produce_request::TopicProduceData::default()
+            .with_name(topic_name())
+            .with_partition_data(vec![data]);
+        let request = m::ProduceRequest::default().with_acks(1).with_topic_data(vec![topic]);
+        world.submit(1, 9, Request::Produce(request));
+    }
+    world.run_until_idle();
+    world.store_mut(1).has_slow_reads = true;
+
+    let mut fetch = |session, partitions: &[(i32, i64)]| {
+        let request = fetch_request(session, partitions).with_min_bytes(1 << 20);
+        let token = world.submit(1, 12, Request::Fetch(request));
+        let reply = world.fetch_response(token).expect("it does not wait for min_bytes");
+        let batches = reply.topics[0].partitions.iter().flat_map(|result| {
+            result.records.iter().map(|batch| (result.partition, batch.header.base_offset))
+        });
+        (reply.session_id, batches.collect::<Vec<_>>())
+    };
+    let (id, first) = fetch((0, 0), &[(0, 0), (1, 0)]);
+    assert_eq!(first, [(0, 0)]);
+    assert_eq!(fetch((id, 1), &[(0, 1)]).1, [(1, 0)]);
+    assert_eq!(fetch((id, 2), &[(1, 1)]).1, [(0, 1)]);
+    assert_eq!(fetch((id, 3), &[(0, 2)]).1, [(1, 1)]);
+}
+
+#[test]
 fn a_session_can_be_changed_and_closed_and_refuses_what_does_not_fit() {
     let mut world = World::with_topic(1, &[1]);
     world.create_partition(PartitionId::new(TOPIC, 1), &[1]);

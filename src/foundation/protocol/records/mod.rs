@@ -11,10 +11,12 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 mod filter;
 mod scan;
+mod timestamps;
 
 pub use crate::compression::{BatchBodyError, Compression};
 pub use filter::{BatchAfterFiltering, filter_batch};
 pub use scan::{ValidatedRecordSummary, renumber_offsets, scan_records};
+pub use timestamps::{RecordTimestamp, visit_timestamps};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Record {
