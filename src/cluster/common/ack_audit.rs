@@ -4,9 +4,9 @@
 //! bytes. A check compares them with the batch headers in the leader's log: all of them after a
 //! change of leaders, otherwise only the new ones.
 //!
-//! Invariants: the memory is bounded. A broker checks `CHECK_BATCHES_MAX` headers at a time at
-//! most. Records that retention, compaction or the deletion of a topic has removed are not lost,
-//! and records of partitions without a leader are unknown.
+//! Invariants: the memory is bounded. A broker checks `CHECK_BATCHES_MAX` batches at a time at
+//! most, in about `CHECK_BYTES_MAX` of its logs. Records that retention, compaction or the deletion
+//! of a topic has removed are not lost, and records of partitions without a leader are unknown.
 //!
 //! Not here: the program's own producers, whose ledger also finds duplicated and reordered records.
 
@@ -31,6 +31,11 @@ use std::ops::{ControlFlow, Range};
 
 /// The most batch headers that a broker checks at a time.
 const CHECK_BATCHES_MAX: usize = 2_048;
+/// The bytes of its logs after which a broker leaves the other batches to the next request. A store
+/// reads the records between two headers too.
+const CHECK_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// What it costs to find the first batch in a log, in the same bytes.
+const SEEK_BYTES: usize = 16 * 1024;
 /// The most batches of a partition that wait for their acknowledgement. If there are more, the
 /// oldest get none.
 const UNACKED_MAX: usize = 4_096;
@@ -246,10 +251,13 @@ impl PartitionAckAudit {
             self.unchecked.extend(self.missing.drain(..).chain(self.present.drain(..)));
         }
 
+        let mut postponed = Vec::new();
         for status in result.statuses {
-            let Some(fingerprint) = self.unchecked.pop_front() else { return };
-            let was_missing = self.missing_before.remove(&fingerprint);
+            let Some(fingerprint) = self.unchecked.pop_front() else { break };
+            let was_missing =
+                status != AckedBatchStatus::Unchecked && self.missing_before.remove(&fingerprint);
             match status {
+                AckedBatchStatus::Unchecked => postponed.push(fingerprint),
                 AckedBatchStatus::Compacted if was_missing => self.missing.push(fingerprint),
                 AckedBatchStatus::Present | AckedBatchStatus::Compacted => {
                     self.present.push_back(fingerprint)
@@ -258,6 +266,9 @@ impl PartitionAckAudit {
                 AckedBatchStatus::Expired if was_missing => self.missing.push(fingerprint),
                 AckedBatchStatus::Expired => {}
             }
+        }
+        for fingerprint in postponed.into_iter().rev() {
+            self.unchecked.push_front(fingerprint);
         }
 
         // After a change of leaders it had all batches, and would keep the memory for them.
@@ -309,6 +320,8 @@ enum AckedBatchStatus {
     Missing,
     /// It is below the log start offset.
     Expired,
+    /// The broker had read enough before it reached the batch.
+    Unchecked,
 }
 
 /// A leader's results for the first unchecked batches of a partition.
@@ -329,8 +342,9 @@ pub struct AckAuditResponse(Vec<(PartitionId, LeaderAckAuditReply)>);
 impl AckAuditRequest {
     /// Looks for the batches in a broker's logs.
     pub fn check(&self, broker: &Broker, store: &dyn LogReader) -> AckAuditResponse {
+        let mut bytes_left = CHECK_BYTES_MAX;
         let results = self.0.iter().filter_map(|(id, batches)| {
-            Some((*id, audit_partition_log(broker, store, *id, batches)?))
+            Some((*id, audit_partition_log(broker, store, *id, batches, &mut bytes_left)?))
         });
         AckAuditResponse(results.collect())
     }
@@ -604,12 +618,14 @@ fn audit_partition_log(
     store: &dyn LogReader,
     id: PartitionId,
     fingerprints: &[BatchOffsetsAndChecksum],
+    bytes_left: &mut usize,
 ) -> Option<LeaderAckAuditReply> {
     let progress = broker.leader_log_cleanup_progress(id)?;
     let log = broker.replica_manager().partition_log(id)?;
     let statuses = find_batches(
         fingerprints,
         log.start_offset()..compacted_end(broker, id)?,
+        bytes_left,
         // A follower counts a gap in a compacted log to the epoch after it, so only the start of
         // its own epoch is exact.
         |offset| log.epoch_at(offset).filter(|epoch| *epoch == progress.leader_epoch),
@@ -634,10 +650,12 @@ pub fn compacted_end(broker: &Broker, id: PartitionId) -> Option<i64> {
 
 /// Looks for batches among the headers that `scan` visits from an offset on. `compacted` begins at
 /// the log start offset. Compaction may have changed or removed the batches in it, so there only
-/// another leader epoch proves a loss.
+/// another leader epoch proves a loss. The scan ends when it has used up `bytes_left`, but it
+/// decides at least one batch unless that is 0.
 fn find_batches(
     fingerprints: &[BatchOffsetsAndChecksum],
     compacted: Range<i64>,
+    bytes_left: &mut usize,
     epoch_at: impl Fn(i64) -> Option<i32>,
     scan: impl FnOnce(i64, &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>) -> bool,
 ) -> Option<Vec<AckedBatchStatus>> {
@@ -662,24 +680,35 @@ fn find_batches(
     // Then one scan, in which each header is compared with the batches that begin up to its end.
     let Some(first) = sought.first() else { return Some(statuses) };
     let mut rest = sought.iter().copied().peekable();
-    let could_read = scan(fingerprints[*first].base_offset, &mut |header| {
-        while let Some(index) =
-            rest.next_if(|index| fingerprints[*index].base_offset <= header.last_offset())
-        {
-            let batch = fingerprints[index];
-            let is_same = batch.base_offset == header.base_offset
-                && batch.last_offset() == header.last_offset()
-                && batch.crc == header.crc;
-            let is_overwritten = batch.base_offset >= header.base_offset
-                && batch.leader_epoch != header.leader_epoch;
-            if is_same {
-                statuses[index] = AckedBatchStatus::Present;
-            } else if is_overwritten {
-                statuses[index] = AckedBatchStatus::Missing;
+    let mut is_stopped = *bytes_left == 0;
+    let could_read = is_stopped
+        || scan(fingerprints[*first].base_offset, &mut |header| {
+            while let Some(index) =
+                rest.next_if(|index| fingerprints[*index].base_offset <= header.last_offset())
+            {
+                let batch = fingerprints[index];
+                let is_same = batch.base_offset == header.base_offset
+                    && batch.last_offset() == header.last_offset()
+                    && batch.crc == header.crc;
+                let is_overwritten = batch.base_offset >= header.base_offset
+                    && batch.leader_epoch != header.leader_epoch;
+                if is_same {
+                    statuses[index] = AckedBatchStatus::Present;
+                } else if is_overwritten {
+                    statuses[index] = AckedBatchStatus::Missing;
+                }
             }
-        }
-        if rest.peek().is_none() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    });
+
+            *bytes_left = bytes_left.saturating_sub(header.batch_size());
+            is_stopped = *bytes_left == 0 || rest.peek().is_none();
+            if is_stopped { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+    *bytes_left = bytes_left.saturating_sub(SEEK_BYTES);
+
+    // If the log has ended instead, the remaining batches are not in it.
+    if is_stopped {
+        rest.for_each(|index| statuses[index] = AckedBatchStatus::Unchecked);
+    }
     could_read.then_some(statuses)
 }
 
@@ -759,11 +788,32 @@ mod tests {
         log_start: i64,
         log: &[BatchHeader],
     ) -> Vec<AckedBatchStatus> {
+        let mut bytes_left = CHECK_BYTES_MAX;
         let scan = |from, visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>| {
             let _ = log.iter().filter(|header| header.last_offset() >= from).try_for_each(visit);
             true
         };
-        find_batches(fingerprints, log_start..log_start, |_| Some(0), scan).expect("it can be read")
+        find_batches(fingerprints, log_start..log_start, &mut bytes_left, |_| Some(0), scan)
+            .expect("it can be read")
+    }
+
+    #[test]
+    fn a_check_reads_a_limited_part_of_the_log_and_the_next_ones_read_the_rest() {
+        let large = |number: i64| BatchHeader { length: 1_000_000, ..batch_header(number * 10, 1) };
+        let log: Vec<_> = (0..40).map(large).collect();
+        // The newest batches come first after a change of leaders. The log lacks one of them.
+        let unchecked = [40, 39].into_iter().chain(0..39).map(|number| fingerprint(number * 10, 1));
+        let mut audit =
+            PartitionAckAudit { unchecked: unchecked.collect(), ..PartitionAckAudit::default() };
+
+        let mut present = Vec::new();
+        while !audit.unchecked.is_empty() {
+            let statuses = statuses_of(audit.unchecked.make_contiguous(), 0, &log);
+            audit.apply_results(LeaderAckAuditReply { epoch: 0, statuses });
+            present.push(audit.present.len());
+        }
+        assert_eq!(present, [5, 10, 15, 20, 25, 30, 35, 40, 40]);
+        assert_eq!(audit.missing, [fingerprint(400, 1)]);
     }
 
     #[test]
@@ -781,7 +831,7 @@ mod tests {
             "two were promised one place"
         );
         assert_eq!(
-            find_batches(&fingerprints, 0..0, |_| None, |_, _| false),
+            find_batches(&fingerprints, 0..0, &mut 1, |_| None, |_, _| false),
             None,
             "a failed read gives no result"
         );
@@ -873,7 +923,7 @@ mod tests {
             .map(|offset| BatchOffsetsAndChecksum { leader_epoch: 1, ..fingerprint(offset, 1) });
         let log = [batch_header(0, 2), BatchHeader { leader_epoch: 1, ..batch_header(20, 2) }];
         let epoch_at = |offset| [0, 0, 1, 2, 2].get(offset as usize / 10).copied();
-        let statuses = find_batches(&of_epoch_1, 0..40, epoch_at, |_, visit| {
+        let statuses = find_batches(&of_epoch_1, 0..40, &mut 1_000_000, epoch_at, |_, visit| {
             log.iter().try_for_each(visit).is_continue()
         });
         assert_eq!(statuses, Some(vec![Missing, Compacted, Compacted, Missing, Missing]));

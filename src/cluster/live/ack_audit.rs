@@ -35,14 +35,13 @@ impl Supervisor {
         let audit = &self.host.ack_audit;
         let _one_at_a_time = audit.checking.lock().unwrap_or_else(PoisonError::into_inner);
 
-        let mut deadline = None;
-        let mut pass = AckAuditPass::default();
-        let image = loop {
-            self.refresh_group_snapshots(Some(Vec::new()));
-            let image = Arc::clone(self.host.lock_observer().observer.metadata_image());
-            // The first snapshots of a large cluster can take longer than the limit.
-            let deadline = *deadline.get_or_insert_with(|| Instant::now() + limit);
+        self.refresh_group_snapshots(Some(Vec::new()));
+        let image = Arc::clone(self.host.lock_observer().observer.metadata_image());
 
+        // The snapshots of a large cluster can take longer than the limit, so it begins after them.
+        let deadline = Instant::now() + limit;
+        let mut pass = AckAuditPass::default();
+        loop {
             let requests = audit.lock().next_requests(&mut pass, &image);
             let receivers: Vec<_> = requests
                 .into_iter()
@@ -55,14 +54,14 @@ impl Supervisor {
             let has_more = audit.lock().apply_responses(&mut pass, responses);
 
             if !has_more {
-                break image;
+                break;
             }
             if Instant::now() >= deadline {
                 // The pass is incomplete, so the observer's thread has to continue it.
                 audit.has_leader_changed.store(true, Ordering::Relaxed);
-                break image;
+                break;
             }
-        };
+        }
 
         let losses = audit.lock().losses(&pass, &image);
         self.host.lock_observer().observer.set_audit_report(losses);
