@@ -3,11 +3,12 @@
 //!
 //! Invariants: effects are executed in order before the next input. After a long step, waiting
 //! messages are processed before timers expire. A snapshot or a stop waits for one step at most. A
-//! panic ends only this broker, and its message is reported.
+//! panic ends only this broker, and its message is reported. The host knows how long the thread has
+//! left its timers, so that the clock can wait for it (`busy_brokers.rs`).
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::clock::NORMAL_SPEED;
+use crate::clock::{NORMAL_SPEED, TICK_INTERVAL};
 use crate::connection::{ClientConnection, CloseMode};
 use crate::history::{BrokerExitReason, HostHistoryEvent};
 use crate::host::LiveHostState;
@@ -334,6 +335,7 @@ impl BrokerThread {
         let mut is_timer_deferred = false;
         // Finding it visits every timer of the broker, so it is kept until the next step.
         let mut wake_at = self.broker().next_wake().map(|wake| wake.at);
+        self.mark_timers_checked();
         loop {
             self.mailbox.receive(&mut items, wake_at, &self.host.clock);
 
@@ -348,7 +350,7 @@ impl BrokerThread {
                 // A long batch must not delay the broker's heartbeats.
                 if checked_at.elapsed() >= TIMER_CHECK_INTERVAL {
                     self.wake_if_due();
-                    checked_at = Instant::now();
+                    checked_at = self.mark_timers_checked();
                 }
 
                 if let Some(reason) = self.failure.take() {
@@ -365,14 +367,18 @@ impl BrokerThread {
 
             wake_at = self.broker().next_wake().map(|wake| wake.at);
             let is_timer_due = wake_at.is_some_and(|at| at <= self.host.clock.now());
-            if is_timer_due && !self.host.clock.is_paused() && !self.status.is_suspended() {
-                // Waiting inputs come first, because one of them may be the message that the timer
-                // waits for. The timer is deferred only once: there may always be new inputs.
-                is_timer_deferred = !is_timer_deferred && self.mailbox.has_items();
-                if !is_timer_deferred {
+            let may_wake =
+                is_timer_due && !self.host.clock.is_paused() && !self.status.is_suspended();
+
+            // Waiting inputs come first, because one of them may be the message that the timer
+            // waits for. The timer is deferred only once: there may always be new inputs.
+            is_timer_deferred = may_wake && !is_timer_deferred && self.mailbox.has_items();
+            if !is_timer_deferred {
+                if may_wake {
                     self.step(None, Input::Wake);
                     wake_at = self.broker().next_wake().map(|wake| wake.at);
                 }
+                self.mark_timers_checked();
             }
             if self.is_done {
                 return BrokerLoopExit::ShutdownComplete;
@@ -380,6 +386,16 @@ impl BrokerThread {
 
             self.publish_status();
         }
+    }
+
+    /// Tells the host that the broker has returned to its timers. Returns the real time.
+    fn mark_timers_checked(&self) -> Instant {
+        let now = Instant::now();
+        // After a shorter step, the next tick comes before the clock would begin to wait.
+        if self.mailbox.mark_timers_checked(now) >= TICK_INTERVAL {
+            self.host.review_busy_brokers();
+        }
+        now
     }
 
     /// Stores what the next start would have to find out.

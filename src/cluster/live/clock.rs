@@ -1,14 +1,15 @@
 //! The monotonic clock of all brokers, which can be paused and slowed down, and which leaves out
-//! the times when the machine was stalled.
+//! the times when the machine was stalled or a broker was busy.
 //!
 //! Invariants: it never goes back. Between two ticks it advances by [`STALL_THRESHOLD`] at most, so
 //! no broker sees the jump after a laptop has slept; a late tick removes the rest permanently. The
 //! wall clock is never slowed down.
 //!
-//! Not here: the ticks (the supervisor), and timers (the brokers' threads use
-//! [`LiveClock::real_deadline`]).
+//! Not here: the ticks (the supervisor), when to wait for a broker (`busy_brokers.rs`), and timers
+//! (the brokers' threads use [`LiveClock::real_deadline`]).
 
 use kafkarium_base::time::{Instant, WallTime};
+use std::ops::Range;
 use std::sync::{PoisonError, RwLock};
 use std::time::{Duration, Instant as RealInstant};
 
@@ -16,6 +17,10 @@ use std::time::{Duration, Instant as RealInstant};
 pub(crate) const TICK_INTERVAL: Duration = Duration::from_millis(50);
 /// A tick that is late by more than this means that the machine was stalled.
 pub(crate) const STALL_THRESHOLD: Duration = Duration::from_millis(100);
+/// The longest time between two ticks that is no stall.
+pub(crate) const TICK_GAP_MAX: Duration = TICK_INTERVAL.saturating_add(STALL_THRESHOLD);
+/// While the clock waits for a broker, a thread whose timer is nearly due sleeps at least this long.
+const SLEEP_WHILE_WAITING_MIN: Duration = Duration::from_millis(5);
 /// A tick that is late by more than this shows a busy machine. A shorter stall than
 /// [`STALL_THRESHOLD`] is enough to make a write look slow.
 const BUSY_THRESHOLD: Duration = Duration::from_millis(40);
@@ -31,7 +36,7 @@ pub(crate) struct LiveClock {
     state: RwLock<LiveClockState>,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 struct LiveClockState {
     /// Cluster time at `since`.
     base: Instant,
@@ -44,6 +49,8 @@ struct LiveClockState {
     busy_at: Option<Instant>,
     /// A gap between ticks that begins before this moment is the user's stop of the process.
     stop_expected_until: Option<RealInstant>,
+    /// The real time in which the clock stands still for a busy broker.
+    wait: Option<Range<RealInstant>>,
 }
 
 impl LiveClockState {
@@ -53,8 +60,13 @@ impl LiveClockState {
             return self.base;
         }
         // At most what the next tick accepts.
-        let real = real.min(self.last_tick + TICK_INTERVAL + STALL_THRESHOLD);
-        let elapsed = real.saturating_duration_since(self.since);
+        let real = real.min(self.last_tick + TICK_GAP_MAX);
+        let waited = match &self.wait {
+            Some(wait) => real.min(wait.end).saturating_duration_since(wait.start.max(self.since)),
+            None => Duration::ZERO,
+        };
+
+        let elapsed = real.saturating_duration_since(self.since).saturating_sub(waited);
         self.base + elapsed * self.speed_permille / NORMAL_SPEED
     }
 
@@ -85,6 +97,7 @@ impl Default for LiveClock {
                 last_tick: now,
                 busy_at: None,
                 stop_expected_until: None,
+                wait: None,
             }),
         }
     }
@@ -92,7 +105,7 @@ impl Default for LiveClock {
 
 impl LiveClock {
     fn state(&self) -> LiveClockState {
-        *self.state.read().unwrap_or_else(PoisonError::into_inner)
+        self.state.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Changes the state. `change` gets the real time, which is read under the lock so that it
@@ -122,7 +135,20 @@ impl LiveClock {
         }
         let real = RealInstant::now();
         let left = at.duration_since(state.time_at(real));
-        Some(real + left * NORMAL_SPEED / state.speed_permille)
+        let real_left = left * NORMAL_SPEED / state.speed_permille;
+        if state.wait.is_some_and(|wait| wait.contains(&real)) {
+            return Some(real + real_left.max(SLEEP_WHILE_WAITING_MIN));
+        }
+        Some(real + real_left)
+    }
+
+    /// Lets the clock stand still in a span of real time, instead of the previous one. A part that
+    /// has already passed does not count.
+    pub(crate) fn set_wait(&self, wait: Option<Range<RealInstant>>) {
+        self.update(|state, now| {
+            state.rebase(now);
+            state.wait = wait;
+        });
     }
 
     /// Pauses or resumes time. False if nothing changes.
@@ -196,7 +222,8 @@ mod tests {
     fn state() -> (LiveClockState, RealInstant) {
         let clock = LiveClock::default();
         let state = clock.state();
-        (state, state.since)
+        let since = state.since;
+        (state, since)
     }
 
     #[test]
@@ -211,6 +238,18 @@ mod tests {
         state.rebase(at(1_100));
         state.is_paused = true;
         assert_eq!(state.time_at(at(9_000)).as_millis(), 200);
+    }
+
+    #[test]
+    fn a_wait_for_a_broker_is_left_out_of_cluster_time() {
+        let (mut state, start) = state();
+        let at = |n: u64| start + Duration::from_millis(n);
+        state.last_tick = at(1_000);
+        state.wait = Some(at(100)..at(600));
+        assert_eq!([50, 300, 700].map(|ms| state.time_at(at(ms)).as_millis()), [50, 100, 200]);
+
+        state.rebase(at(300));
+        assert_eq!([400, 700].map(|ms| state.time_at(at(ms)).as_millis()), [100, 200]);
     }
 
     #[test]

@@ -186,6 +186,9 @@ fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value)
         HostHistoryEvent::MachineStalled { by } => {
             ("machine_stalled", json!({"by_ms": millis(by)}))
         }
+        HostHistoryEvent::BrokerBusy { broker, duration, count } => {
+            ("broker_busy", json!({"subject": broker, "by_ms": millis(duration), "count": count}))
+        }
         HostHistoryEvent::Paused { is_paused } => {
             (if *is_paused { "paused" } else { "went_on" }, json!({}))
         }
@@ -226,6 +229,9 @@ fn describe_host_event(event: &HostHistoryEvent) -> String {
             let by_ms = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
             format!("the machine has stalled for {}", format_duration(by_ms))
         }
+        HostHistoryEvent::BrokerBusy { broker, duration, count } => {
+            format!("broker {broker} {}", describe_busy_periods(*duration, *count))
+        }
         HostHistoryEvent::Paused { is_paused: true } => "the cluster is paused".to_owned(),
         HostHistoryEvent::Paused { is_paused: false } => "the cluster runs again".to_owned(),
         HostHistoryEvent::Speed { permille } => {
@@ -238,6 +244,15 @@ fn describe_host_event(event: &HostHistoryEvent) -> String {
     };
 
     format!("{}.", capitalize(text.trim_end_matches('.')))
+}
+
+/// What follows the name of a broker that was busy.
+pub(crate) fn describe_busy_periods(duration: Duration, count: u32) -> String {
+    let seconds = duration.as_secs_f64();
+    match count {
+        1 => format!("was busy for {seconds:.1} s"),
+        _ => format!("was busy {count} times, {seconds:.1} s in all"),
+    }
 }
 
 /// The field `what`. It has the form of Rust's debug output, with names that do not change.
@@ -288,6 +303,9 @@ fn legacy_what_field(event: &HostHistoryEvent) -> String {
         }
 
         HostHistoryEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
+        HostHistoryEvent::BrokerBusy { broker, duration, .. } => {
+            ("BrokerBusy", format!("broker: {}, by: {duration:?}", id(broker)))
+        }
         HostHistoryEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
         HostHistoryEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
         HostHistoryEvent::ClientRefused { peer, reason } => {

@@ -266,6 +266,12 @@ impl LiveCluster {
         self.inner.host.history.wait_for_change(last_seen, limit)
     }
 
+    /// For each running node, the longest real time for which it has not returned to its heartbeats
+    /// and timers, since its start or the last call.
+    pub fn take_longest_steps(&self) -> BTreeMap<BrokerId, Duration> {
+        self.inner.host.take_longest_steps()
+    }
+
     /// Starts the demo workload of a cluster that is ready, and returns its warning. A lesson that
     /// is recorded from then on begins with it, and `undo` does not end it.
     pub fn start_demo_load(&self) -> Option<String> {

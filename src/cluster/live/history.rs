@@ -80,6 +80,9 @@ pub enum HostHistoryEvent {
     FaultEnded { text: String, broker: Option<BrokerId> },
     /// The machine was stalled; the brokers' time was paused meanwhile.
     MachineStalled { by: Duration },
+    /// A broker has not returned to its timers in `count` periods with a total of `duration`. The
+    /// clock has waited for it, within its limits.
+    BrokerBusy { broker: BrokerId, duration: Duration, count: u32 },
     /// Time is paused or resumed.
     Paused { is_paused: bool },
     /// Time has another speed.
@@ -108,6 +111,7 @@ impl HostHistoryEvent {
         !matches!(
             self,
             HostHistoryEvent::MachineStalled { .. }
+                | HostHistoryEvent::BrokerBusy { .. }
                 | HostHistoryEvent::ClientRefused { .. }
                 | HostHistoryEvent::Note { .. }
                 | HostHistoryEvent::Warning { .. }

@@ -10,6 +10,7 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
+use crate::busy_brokers::{BusyBrokerTracker, BusyReport};
 use crate::clock::LiveClock;
 use crate::fd_limit::{self, ClusterConnectionLimit};
 use crate::history::{HostHistoryEvent, LiveClusterEventHistory};
@@ -68,6 +69,8 @@ pub(crate) struct LiveHostState {
     pub wire: WireRecorder,
     /// What was acknowledged to producers.
     pub ack_audit: SharedAckAudit,
+    /// Locked before the mailboxes and the clock.
+    busy_brokers: Mutex<BusyBrokerTracker>,
     pub interceptor: OnceLock<Arc<dyn RequestInterceptor>>,
     request_counts: Mutex<ClientRequestCounts>,
     /// Bytes that all brokers have read from their files.
@@ -127,6 +130,7 @@ impl LiveHostState {
             jwks: Arc::default(),
             wire: WireRecorder::default(),
             ack_audit: SharedAckAudit::default(),
+            busy_brokers: Mutex::default(),
             interceptor: OnceLock::new(),
             request_counts: Mutex::default(),
             cold_read_bytes: Arc::default(),
@@ -200,6 +204,33 @@ impl LiveHostState {
         if is_new {
             self.emit(HostHistoryEvent::Warning { text: warning });
         }
+    }
+
+    /// Lets the clock wait for the brokers that are busy now, and reports those that have been.
+    pub(crate) fn review_busy_brokers(&self) {
+        let mut tracker = self.busy_brokers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut busy_since = BTreeMap::new();
+        if !self.clock.is_paused() {
+            for (id, mailbox) in &self.peer_mailboxes().running {
+                busy_since.extend(mailbox.busy_since().map(|since| (*id, since)));
+            }
+        }
+
+        let now = std::time::Instant::now();
+        self.clock.set_wait(tracker.review(now, &busy_since));
+        let reports = tracker.take_reports(now);
+        drop(tracker);
+
+        for (broker, report) in reports {
+            let BusyReport { duration, count, .. } = report;
+            self.emit(HostHistoryEvent::BrokerBusy { broker, duration, count });
+        }
+    }
+
+    /// For each running node, the longest time for which it has left its timers since the last call.
+    pub(crate) fn take_longest_steps(&self) -> BTreeMap<BrokerId, Duration> {
+        let peers = self.peer_mailboxes();
+        peers.running.iter().map(|(id, mailbox)| (*id, mailbox.take_longest_step())).collect()
     }
 
     /// Where delays have come from.

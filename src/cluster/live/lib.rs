@@ -21,6 +21,7 @@ mod api;
 mod backend;
 mod broker_sockets;
 mod broker_thread;
+mod busy_brokers;
 mod client_link;
 mod client_processes;
 mod clock;

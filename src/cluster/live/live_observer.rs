@@ -6,6 +6,7 @@
 //! Not here: the snapshots of the brokers (`observer_feed.rs`).
 
 use crate::clock::LiveClock;
+use crate::events::describe_busy_periods;
 use crate::history::{
     BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveClusterEventHistory,
 };
@@ -53,7 +54,7 @@ pub(crate) struct LiveObserver {
     pub(super) recorder: Option<ClusterStateRecorder>,
     reported_dead_logs: Vec<ReportedLogs>,
     stall_notice: MachineNotice,
-    /// It hides the notice of a stall.
+    /// It hides the notice of a stall or of a busy broker.
     advice: MachineNotice,
 }
 
@@ -229,6 +230,12 @@ impl LiveObserver {
 
             HostHistoryEvent::MachineStalled { by } => {
                 let text = format!("machine stalled {:.1} s", by.as_secs_f64());
+                self.stall_notice.show(text.clone(), Instant::now());
+                self.record_host_note(TimelineEventKind::Clock, text, None, cause)
+            }
+            HostHistoryEvent::BrokerBusy { broker, duration, count } => {
+                let node = self.observer.node_name(*broker);
+                let text = format!("{node} {}", describe_busy_periods(*duration, *count));
                 self.stall_notice.show(text.clone(), Instant::now());
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause)
             }

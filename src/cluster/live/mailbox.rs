@@ -6,6 +6,8 @@
 //! the order of their times. The thread is woken only if it sleeps. `connection.rs` limits the
 //! requests of clients, and the protocol limits the messages between brokers.
 //!
+//! It also knows since when the thread has been working without a check of its timers.
+//!
 //! Not here: the processing of inputs.
 
 use crate::clock::LiveClock;
@@ -29,6 +31,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant as RealInstant};
 
 /// An input of a broker.
 pub(crate) enum BrokerMailboxItem {
@@ -172,6 +175,10 @@ struct BrokerInputQueueState {
     /// Whether the broker's thread waits on the condition variable, and has not been notified yet.
     is_asleep: bool,
     is_suspended: bool,
+    /// When the thread last woke up or checked its timers; `None` while it starts or sleeps.
+    busy_since: Option<RealInstant>,
+    /// The longest time between two checks, since [`BrokerMailbox::take_longest_step`].
+    longest_step: Duration,
     /// Its broker has ended: nothing is kept any more.
     is_closed: bool,
 }
@@ -359,6 +366,26 @@ impl BrokerMailbox {
         !inner.items.is_empty() || !inner.urgent.is_empty()
     }
 
+    /// Notes that the thread has returned to its timers. Returns for how long it had left them.
+    pub(crate) fn mark_timers_checked(&self, now: RealInstant) -> Duration {
+        let mut inner = self.lock();
+        let elapsed = now.saturating_duration_since(inner.busy_since.replace(now).unwrap_or(now));
+        inner.longest_step = inner.longest_step.max(elapsed);
+        elapsed
+    }
+
+    /// Since when the thread has been working without a check of its timers. `None` if it sleeps,
+    /// or if its broker is starting or suspended.
+    pub(crate) fn busy_since(&self) -> Option<RealInstant> {
+        let inner = self.lock();
+        if inner.is_suspended { None } else { inner.busy_since }
+    }
+
+    /// The longest time for which the thread has left its timers since the last call.
+    pub(crate) fn take_longest_step(&self) -> Duration {
+        std::mem::take(&mut self.lock().longest_step)
+    }
+
     /// Waits for inputs, and moves them into `items`, which has to be empty. Returns without any
     /// when `wake_at` has come, or there is a control message.
     pub(crate) fn receive(
@@ -369,10 +396,6 @@ impl BrokerMailbox {
     ) {
         let mut inner = self.lock();
         loop {
-            if !inner.controls.is_empty() {
-                return;
-            }
-
             // While the broker is suspended or time is paused, inputs stay in the queue and no
             // timer expires.
             let mut deadline = None;
@@ -399,15 +422,22 @@ impl BrokerMailbox {
                 deadline = earliest.and_then(|at| clock.real_deadline(at));
             }
 
+            // Not before the inputs, or a series of controls would keep heartbeats waiting.
+            if !inner.controls.is_empty() {
+                return;
+            }
+
             inner.is_asleep = true;
+            inner.busy_since = None;
             inner = match deadline {
                 None => self.wake.wait(inner).unwrap_or_else(PoisonError::into_inner),
                 Some(at) => {
-                    let left = at.saturating_duration_since(std::time::Instant::now());
+                    let left = at.saturating_duration_since(RealInstant::now());
                     self.wake.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0
                 }
             };
             inner.is_asleep = false;
+            inner.busy_since = Some(RealInstant::now());
         }
     }
 

@@ -245,7 +245,7 @@ impl Supervisor {
         &self.data
     }
 
-    /// Starts the thread that ticks the clock, and reports stalls of the machine.
+    /// Starts the thread that ticks the clock, and reports stalls of the machine and busy brokers.
     fn start_ticker(self: &Arc<Self>) -> io::Result<()> {
         let weak = Arc::downgrade(self);
         let ticker = std::thread::Builder::new().name("ticker".to_owned()).spawn(move || {
@@ -257,6 +257,7 @@ impl Supervisor {
                 if let Some(by) = supervisor.host.clock.detect_stall() {
                     supervisor.host.emit(HostHistoryEvent::MachineStalled { by });
                 }
+                supervisor.host.review_busy_brokers();
                 catch_up.on_tick(&supervisor);
             }
         })?;

@@ -706,7 +706,7 @@ pub enum TimelineEventKind {
     GroupStable,
     /// A client has used up a quota, and is throttled.
     Throttled,
-    /// The machine stalled, or the clock was paused or slowed.
+    /// The machine stalled, a broker was busy, or the clock was paused or slowed.
     Clock,
     /// A mark of the user.
     Mark,

@@ -1,5 +1,6 @@
 //! The live host with a real client: what is acknowledged is there, whatever happens to one broker.
 
+mod busy;
 mod clients;
 mod counts;
 pub(crate) mod crash_points;

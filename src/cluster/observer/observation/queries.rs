@@ -27,7 +27,8 @@ use kafkarium_faults::FaultId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::ledger::lost_with_acks;
 use kafkarium_view::{
-    BrokerState, ClusterTime, GroupState, PartitionSeverity, PredictedCommandEffect, TopicSummary,
+    BrokerState, ClusterTime, GroupState, NodeName, PartitionSeverity, PredictedCommandEffect,
+    TopicSummary,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -53,6 +54,11 @@ impl Observer {
     /// The metadata that the views show.
     pub fn metadata_image(&self) -> &Arc<MetadataImage> {
         self.metadata.image()
+    }
+
+    /// A broker or a dedicated controller, as people call it.
+    pub fn node_name(&self, id: BrokerId) -> NodeName {
+        self.brokers.name_of(id)
     }
 
     /// The active controller that can be reached.
