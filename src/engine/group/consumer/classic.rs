@@ -29,9 +29,8 @@ pub(crate) fn check_join(
     join: &JoinGroupParams,
     config: &ClusterConfig,
 ) -> Result<ConsumerSubscription, ErrorCode> {
-    if image.member(&join.member).is_none()
-        && image.member_count() >= config.group_consumer_max_size
-    {
+    let max_size = config.group_consumer_max_size;
+    if !image.has_capacity_for(&join.member, join.instance.as_deref(), max_size) {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
 

@@ -49,12 +49,14 @@ pub(crate) fn handle_heartbeat(
     has_waited: bool,
 ) -> Result<ConsumerHeartbeatResult, GroupCoordinatorError> {
     let config = update.env().config;
-    let is_known = update.image().member(&heartbeat.member).is_some();
+    let max_size = config.group_consumer_max_size;
     if heartbeat.epoch == 0
-        && !is_known
-        && update.image().member_count() >= config.group_consumer_max_size
+        && !update.image().has_capacity_for(
+            &heartbeat.member,
+            heartbeat.instance.as_deref(),
+            max_size,
+        )
     {
-        let max_size = config.group_consumer_max_size;
         let message =
             format!("The consumer group has reached its maximum capacity of {max_size} members.");
         return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));

@@ -100,6 +100,19 @@ impl ConsumerGroupImage {
         found.map(|(id, _)| id)
     }
 
+    /// Whether a member may join a group of at most `max_size` members. A known member keeps its
+    /// place, and a static one takes that of its instance (KAFKA-20601).
+    pub(crate) fn has_capacity_for(
+        &self,
+        member: &str,
+        instance: Option<&str>,
+        max_size: usize,
+    ) -> bool {
+        self.member_count() < max_size
+            || self.member(member).is_some()
+            || instance.is_some_and(|instance| self.static_member_id(instance).is_some())
+    }
+
     /// A member's target assignment.
     pub fn target_assignment(&self, member: &str) -> PartitionSet {
         self.targets.get(member).map(|target| (**target).clone()).unwrap_or_default()

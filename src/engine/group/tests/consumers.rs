@@ -765,3 +765,32 @@ fn a_full_group_rejects_new_members() {
     a.owned.clear();
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None, "a member may join again");
 }
+
+#[test]
+fn a_static_member_returns_to_a_full_group() {
+    let mut cluster = Cluster::with_config(|config| config.group_consumer_max_size = 1);
+    let static_member = |id: &str, instance: &str| TestConsumer {
+        instance: Some(instance.to_owned()),
+        ..TestConsumer::new(id)
+    };
+    let mut first = static_member("first", "desk");
+    settle(&mut cluster, &mut [&mut first]);
+    let mut second = static_member("second", "desk");
+    assert_eq!(second.heartbeat(&mut cluster), ErrorCode::UnreleasedInstanceId);
+
+    assert_eq!(first.leave(&mut cluster, -2), ErrorCode::None);
+    let mut other = static_member("other", "counter");
+    assert_eq!(other.heartbeat(&mut cluster), ErrorCode::GroupMaxSizeReached);
+    assert_eq!(second.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!(second.partitions(), [0, 1]);
+
+    // The instance can also return with the classic protocol.
+    assert_eq!(second.leave(&mut cluster, -2), ErrorCode::None);
+    for (instance, error) in
+        [("counter", ErrorCode::GroupMaxSizeReached), ("desk", ErrorCode::None)]
+    {
+        let token =
+            cluster.join(5, "", |join| join.group_instance_id = Some(to_str_bytes(instance)));
+        assert_eq!(cluster.join_response(token).error_code, error.code(), "{instance}");
+    }
+}
