@@ -481,7 +481,7 @@ impl SharePartitionManager {
             return;
         };
         let Some(write) = partition.writing.take() else { return };
-        partition.in_flight.on_write_done(write, error.is_none());
+        partition.on_write_done(write, error.is_none());
         let origins = partition.take_written_acks(write);
 
         let may_be_written = is_retriable(error);

@@ -48,6 +48,8 @@ pub(crate) struct SharePartition {
     pub next_write: u64,
     /// The write in progress.
     pub writing: Option<u64>,
+    /// The start offset in the last write.
+    written_start_offset: i64,
     /// Its state has changes that are not stored.
     pub is_dirty: bool,
     /// Acknowledgements, each with the write that stores it.
@@ -69,6 +71,7 @@ impl SharePartition {
             in_flight: ShareInFlightRecords::new(0),
             next_write: 1,
             writing: None,
+            written_start_offset: NO_START_OFFSET,
             is_dirty: false,
             acks: Vec::new(),
             waiting: BTreeSet::new(),
@@ -96,6 +99,7 @@ impl SharePartition {
         self.next_write += 1;
 
         let (start_offset, complete_count, batches) = self.in_flight.to_stored();
+        self.written_start_offset = start_offset;
         let state_epoch = self.state_epoch;
         let leader_epoch = self.leader_epoch;
         Some(ShareStateOperation::Write {
@@ -106,6 +110,14 @@ impl SharePartition {
             complete_count,
             batches,
         })
+    }
+
+    /// Applies the result of a write to the records. The start offset may then pass offsets that
+    /// were archived during the write, such as a transaction marker. That needs another write,
+    /// because the coordinator reports the lag of the group.
+    pub(crate) fn on_write_done(&mut self, write: u64, is_written: bool) {
+        self.in_flight.on_write_done(write, is_written);
+        self.is_dirty |= self.in_flight.start_offset() > self.written_start_offset;
     }
 
     /// Removes and returns the acknowledgements that a write contained.

@@ -16,11 +16,11 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::{ClusterReportScope, FailoverCounts};
 use serde_json::{Value, json};
 
-const DEDICATED: NodeCounts = NodeCounts { brokers: 3, dedicated_controllers: 1 };
+pub(super) const DEDICATED: NodeCounts = NodeCounts { brokers: 3, dedicated_controllers: 1 };
 const COMBINED: NodeCounts = NodeCounts { brokers: 3, dedicated_controllers: 0 };
 
 /// Runs a script in a new cluster, and returns the cluster.
-fn run_script(counts: NodeCounts, timing: Timing, lines: &str) -> SimTimeline {
+pub(super) fn run_script(counts: NodeCounts, timing: Timing, lines: &str) -> SimTimeline {
     let run = SimRun::interactive_with_config(1, counts, timing, &Racks::default(), |cluster| {
         cluster.offsets_topic_num_partitions = 3;
         cluster.transaction_topic_num_partitions = 3;
@@ -362,4 +362,24 @@ fn a_reset_names_the_error_of_list_offsets() {
         fail ListOffsets KAFKA_STORAGE_ERROR --count 10000
         ! group reset g t --to latest => t-0: KAFKA_STORAGE_ERROR";
     run_script(COMBINED, Timing::Lab, script);
+}
+
+#[test]
+fn a_marker_that_arrives_while_an_acknowledgement_is_stored_leaves_no_lag() {
+    let script = "topic create __consumer_offsets --assignment 1 --set cleanup.policy=compact
+        topic create __transaction_state --assignment 1 --set cleanup.policy=compact
+        topic create __share_group_state --assignment 3 --set cleanup.policy=compact
+        topic create orders --assignment 1
+        consume orders --group workers --protocol share --name first
+        consume orders --group workers --protocol share --name second
+        pass 3s
+        disk slow 3 500ms
+        produce orders --open-transaction payments
+        pass 300ms
+        transaction abort payments
+        pass 5s";
+    let mut timeline = run_script(COMBINED, Timing::Lab, script);
+
+    let group = reply_data(&mut timeline, "group describe workers");
+    assert_eq!(group["partitions"][0]["lag"], 0, "{group}");
 }
