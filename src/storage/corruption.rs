@@ -5,10 +5,79 @@ use crate::flush::StoredLogMetadata;
 use crate::journal::{JournalSegmentHeader, corrupt_segment_tail};
 use crate::recovery::segment_paths;
 use crate::redb::{DatabaseError, LogDatabase};
-use crate::{StoreError, StoreOptions, dirs};
-use kafkarium_protocol::ids::{PartitionId, TopicId};
+use crate::tail::{InMemoryLogTail, LogStoreCache};
+use crate::{StoreError, StoreOptions, WriteSeq, dirs, lock_unpoisoned};
+use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use std::io;
+use std::ops::Range;
 use std::path::Path;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The batches that were damaged in the database of a running broker, as long as its cache has an
+/// intact copy. A read bypasses that copy, so that it finds the damage.
+#[derive(Debug, Default)]
+pub(crate) struct CorruptedCachedBatches {
+    batches: Mutex<Vec<CorruptedCachedBatch>>,
+    /// Whether there are any, so that other reads need no lock.
+    has_batches: AtomicBool,
+}
+
+#[derive(Debug)]
+struct CorruptedCachedBatch {
+    log: LogId,
+    base_offset: i64,
+    /// The last write in the database then. A later write at that offset is another batch.
+    flushed: WriteSeq,
+}
+
+impl CorruptedCachedBatch {
+    /// Its offsets, if the cache has it.
+    fn cached_offsets(&self, tail: &InMemoryLogTail) -> Option<Range<i64>> {
+        let cached = tail.cached_batches_in(&(self.base_offset..self.base_offset + 1)).next()?;
+        let offsets = self.base_offset..cached.batch.header.next_offset();
+        (cached.last_write() <= self.flushed).then_some(offsets)
+    }
+}
+
+impl CorruptedCachedBatches {
+    /// Adds a batch that was damaged when the writes up to `flushed` were in the database.
+    pub(crate) fn add(&self, log: LogId, base_offset: i64, flushed: WriteSeq) {
+        let mut batches = lock_unpoisoned(&self.batches);
+        batches.push(CorruptedCachedBatch { log, base_offset, flushed });
+        self.has_batches.store(true, Ordering::Release);
+    }
+
+    /// The offsets of a log's first such batch that holds `from` or lies after it.
+    pub(crate) fn first_from(
+        &self,
+        log: LogId,
+        tail: &InMemoryLogTail,
+        from: i64,
+    ) -> Option<Range<i64>> {
+        if !self.has_batches.load(Ordering::Acquire) {
+            return None;
+        }
+
+        let batches = lock_unpoisoned(&self.batches);
+        let of_log = batches.iter().filter(|batch| batch.log == log);
+        let cached = of_log.filter_map(|batch| batch.cached_offsets(tail));
+        cached.filter(|offsets| offsets.end > from).min_by_key(|offsets| offsets.start)
+    }
+
+    /// Forgets the batches that have left the cache.
+    pub(crate) fn forget_uncached(&self, cache: &LogStoreCache) {
+        if !self.has_batches.load(Ordering::Acquire) {
+            return;
+        }
+
+        let mut batches = lock_unpoisoned(&self.batches);
+        batches.retain(|batch| {
+            cache.log(batch.log).is_some_and(|tail| batch.cached_offsets(tail).is_some())
+        });
+        self.has_batches.store(!batches.is_empty(), Ordering::Release);
+    }
+}
 
 /// Damages what a broker wrote last and has not flushed, as a bad sector would: a byte of the
 /// newest record that the journal still holds. Returns whether there was one. The broker must not

@@ -164,6 +164,7 @@ impl DiskStore {
             flushed,
             self.shared.journaled_op.load(Ordering::Acquire),
         );
+        self.shared.corrupted.forget_uncached(&self.cache);
         if self.cache.needs_flush() {
             self.shared.flush_requested.store(true, Ordering::Release);
         }
@@ -498,7 +499,19 @@ impl DiskStore {
             }
         }
 
-        collect_within_max_bytes(found.cached_batches_from(from), max_bytes, &mut batches);
+        let cached = found.cached_batches_from(from);
+        let Some(corrupted) = self.shared.corrupted.first_from(log, found, from) else {
+            collect_within_max_bytes(cached, max_bytes, &mut batches);
+            return Ok(batches);
+        };
+
+        // A read ends before a damaged batch, and the next one finds it in the database.
+        let intact = cached.take_while(|batch| batch.header.base_offset < corrupted.start);
+        collect_within_max_bytes(intact, max_bytes, &mut batches);
+        if batches.is_empty() {
+            let read = self.database.read(log, corrupted, limit, &mut batches);
+            read.map_err(|error| to_log_read_error(log, &error))?;
+        }
         Ok(batches)
     }
 }

@@ -6,6 +6,7 @@
 //!
 //! Not here: the broker's reaction to a failed store, and damage to records (`corruption.rs`).
 
+use crate::corruption::CorruptedCachedBatches;
 use crate::disk_space::DiskSpaceMonitor;
 use crate::journal::{JournalIndex, JournalSegment};
 use crate::start_offsets::UnflushedLogStartOffsets;
@@ -56,6 +57,8 @@ pub(crate) struct DiskStoreShared {
     pub is_flush_blocked: AtomicBool,
     /// Segments that are being flushed.
     pub flushing: Mutex<Vec<JournalSegment>>,
+    /// The batches in memory that `disk corrupt` has damaged in the database.
+    pub corrupted: CorruptedCachedBatches,
     killed: AtomicBool,
     closing: AtomicBool,
     failed: Mutex<Option<String>>,

@@ -537,7 +537,13 @@ impl StoreFaultControl {
         offset: Option<i64>,
     ) -> std::io::Result<Option<i64>> {
         let Some(disk) = self.disks.get(log.dir().index()) else { return Ok(None) };
-        disk.tables.corrupt_batch(log, offset).map_err(std::io::Error::other)
+        let flushed = disk.shared.flushed_op.load(Ordering::Acquire);
+        let damaged = disk.tables.corrupt_batch(log, offset).map_err(std::io::Error::other)?;
+
+        if let Some(base_offset) = damaged {
+            disk.shared.corrupted.add(log, base_offset, flushed);
+        }
+        Ok(damaged)
     }
 
     /// Damages the newest record in the journal of a log's directory: found at the next start, if

@@ -104,6 +104,13 @@ pub(crate) struct CachedLogBatch {
     is_compacted: bool,
 }
 
+impl CachedLogBatch {
+    /// The write that gave it its present content.
+    pub(crate) fn last_write(&self) -> WriteSeq {
+        if self.is_compacted { self.rewritten } else { self.op }
+    }
+}
+
 /// A batch that only the journal holds: written, gone from memory, and not flushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct JournalOnlyBatch {

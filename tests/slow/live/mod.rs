@@ -164,6 +164,28 @@ fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
     assert_eq!(reason, "there is no partition bad-9");
 }
 
+#[test]
+fn a_reader_finds_a_corrupt_batch_that_the_broker_also_has_in_memory() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Process);
+    execute_ok(&cluster, "topic create bad --assignment 1:2:3");
+    for number in 0..5 {
+        execute_ok(&cluster, &format!("produce bad --value {number}"));
+    }
+    execute_ok(&cluster, "wait leader bad-0 = 1 --within 60s");
+
+    execute_ok(&cluster, "disk corrupt 1 --partition bad-0 --offset 3");
+    assert_eq!(consume(&cluster, "bad", 1, 5).len(), 5);
+    execute_ok(&cluster, "expect leader bad-0 != 1");
+
+    // The batch that it has fetched again is intact.
+    execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
+    execute_ok(&cluster, "elect preferred bad-0");
+    execute_ok(&cluster, "wait leader bad-0 = 1 --within 60s");
+    assert_eq!(consume(&cluster, "bad", 1, 5).len(), 5);
+    execute_ok(&cluster, "expect leader bad-0 = 1");
+}
+
 /// An isolated broker answers clients with old metadata; the host reports the present state.
 #[test]
 fn describe_ignores_the_stale_metadata_of_an_isolated_broker() {
