@@ -90,6 +90,7 @@ fn check_replica(
         _ => &cached[..],
     };
     let is_compacted = history.was_compacted(partition)
+        || history.has_lost_damaged_batches(partition)
         || log.batches.iter().any(|batch| batch.header.record_count == 0);
     let is_consistent = if is_compacted {
         // Each batch lies in its epoch's range, also if records are missing.

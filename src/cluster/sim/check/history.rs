@@ -5,7 +5,8 @@
 //! known leader restarts the partition's history: missing records are then losses in the ledger,
 //! not a broken rule. The same holds if faults that were each allowed exceed the contract together:
 //! unclean stops of as many replicas as the minimum ISR can empty ISR and ELR (KIP-966), and Kafka
-//! then elects the last known leader (`PartitionChangeBuilder`).
+//! then elects the last known leader (`PartitionChangeBuilder`). The history also restarts when a
+//! leader removes records that a user has damaged, because no other replica is left.
 
 use crate::check::InvariantViolation;
 use crate::world::chunked_list::ChunkedList;
@@ -63,6 +64,8 @@ pub(crate) struct CommittedBatchHistory {
     reset_epochs: BTreeMap<PartitionId, i32>,
     /// Partitions that some replica has compacted.
     compacted: BTreeSet<PartitionId>,
+    /// Partitions whose leader has continued without records that a user has damaged.
+    damaged: BTreeSet<PartitionId>,
     /// The end of each partition's latest compaction, until its batches are forgotten.
     cleaned_ends: BTreeMap<PartitionId, i64>,
     /// The replicas that have started after an unclean stop since their partition's last commit.
@@ -131,7 +134,13 @@ impl CommittedBatchHistory {
         self.compacted.contains(&partition)
     }
 
-    /// Whether a log has a committed batch, or had it before compaction.
+    /// Whether a leader has removed damaged batches from a partition. It still knows their
+    /// producers and epochs, and other replicas may still have them.
+    pub(crate) fn has_lost_damaged_batches(&self, partition: PartitionId) -> bool {
+        self.damaged.contains(&partition)
+    }
+
+    /// Whether a log has a committed batch, or had it before compaction or damage.
     pub(crate) fn is_in_log(
         &self,
         partition: PartitionId,
@@ -140,8 +149,9 @@ impl CommittedBatchHistory {
     ) -> bool {
         let Some(log) = log else { return false };
         let found = log.batches.get(log.batch_index(batch.header.base_offset));
-        let is_past =
-            || self.was_compacted(partition) && log.end_offset >= batch.header.next_offset();
+        let may_differ =
+            || self.was_compacted(partition) || self.has_lost_damaged_batches(partition);
+        let is_past = || may_differ() && log.end_offset >= batch.header.next_offset();
         found.is_some_and(|found| batch.matches(&found.header)) || is_past()
     }
 
@@ -163,6 +173,7 @@ impl CommittedBatchHistory {
         self.ends.retain(|id, _| exists(id));
         self.unclean.retain(|id, _| exists(id));
         self.compacted.retain(exists);
+        self.damaged.retain(exists);
         self.skipped.clear();
 
         let known: BTreeSet<TopicId> = self.partitions.keys().map(|id| id.topic).collect();
@@ -199,6 +210,16 @@ impl CommittedBatchHistory {
                 {
                     self.unclean.entry(*partition).or_default().insert(stepped);
                 }
+            }
+
+            if let EventKind::LeadsWithLoss { partition, .. } = event.kind
+                && world.may_lose_records
+            {
+                // An only replica stays the leader when it finds more damage, without an election.
+                self.partitions.remove(&partition);
+                self.ends.remove(&partition);
+                self.reset_epochs.entry(partition).or_default();
+                self.damaged.insert(partition);
             }
 
             let EventKind::LeaderElected { partition, leader, leader_epoch, reason } = event.kind

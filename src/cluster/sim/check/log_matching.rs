@@ -75,7 +75,7 @@ fn compare_replicas(
     partition: PartitionId,
     last: usize,
 ) -> Result<(), InvariantViolation> {
-    if history.was_compacted(partition) {
+    if history.was_compacted(partition) || history.has_lost_damaged_batches(partition) {
         return Ok(());
     }
 

@@ -94,7 +94,7 @@ impl SimInvariantCheckers {
 
         self.check_records(world, outcome, &new_commits, before.as_deref())?;
         epoch_cache_matches_log::check(&self.history, world, outcome)?;
-        replay_equals_live::check(world, outcome)?;
+        replay_equals_live::check(&self.history, world, outcome)?;
         self.log_matching.check(&self.history, world, outcome)?;
 
         if self.history.was_reset() {
@@ -175,7 +175,7 @@ impl SimInvariantCheckers {
         log_matching::check_all(&self.history, world)?;
         epoch_cache_matches_log::check_all(&self.history, world)?;
         nothing_without_acl::check_final(world)?;
-        replay_equals_live::check_all(world)?;
+        replay_equals_live::check_all(&self.history, world)?;
         coordinators_replay::check_all(world)?;
 
         if self.history.was_reset() {

@@ -4,7 +4,7 @@
 //! is idle (redpanda#31483).
 
 use super::list_or_none;
-use crate::check::InvariantViolation;
+use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::log_summary::DescribedProducerState;
@@ -18,12 +18,16 @@ use kafkarium_protocol::records;
 
 const RULE: &str = "ReplayEqualsLive";
 
-pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
+pub(super) fn check(
+    history: &CommittedBatchHistory,
+    world: &World,
+    outcome: &SimStepOutcome,
+) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         match event.kind {
             EventKind::BecameLeader { partition, .. } | EventKind::Truncated { partition, .. } => {
-                check_producers(world, id, partition)?;
+                check_producers(history, world, id, partition)?;
             }
             _ => {}
         }
@@ -32,11 +36,14 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), Invar
 }
 
 /// All replicas of all brokers, and their metadata.
-pub(super) fn check_all(world: &World) -> Result<(), InvariantViolation> {
+pub(super) fn check_all(
+    history: &CommittedBatchHistory,
+    world: &World,
+) -> Result<(), InvariantViolation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
         for (partition, _, _) in broker.metadata_image().partitions() {
-            check_producers(world, *id, partition)?;
+            check_producers(history, world, *id, partition)?;
         }
         check_metadata(*id, node, broker.metadata_image())?;
     }
@@ -45,6 +52,7 @@ pub(super) fn check_all(world: &World) -> Result<(), InvariantViolation> {
 
 /// Compares the producer states of a replica with those that a recovery of its log yields.
 fn check_producers(
+    history: &CommittedBatchHistory,
     world: &World,
     id: BrokerId,
     partition: PartitionId,
@@ -52,6 +60,10 @@ fn check_producers(
     let node = &world.nodes[&id];
     if node.disk.fault().is_some() {
         // Nothing can be read there.
+        return Ok(());
+    }
+    if history.has_lost_damaged_batches(partition) {
+        // The producers of those batches stay known, so that they can continue.
         return Ok(());
     }
     let Some(live) =
