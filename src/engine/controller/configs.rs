@@ -13,7 +13,7 @@ use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 use crate::controller::timeouts::{KAFKA_GROUP_SESSION_MS, timeout_for_interval};
 use kafkarium_base::config::{
-    ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig,
+    ClusterConfig, GroupTimeoutBounds, ThrottledReplicas, TimestampType, TopicConfig,
 };
 use kafkarium_base::config_def::{BrokerConfigFallback, ConfigDef, ConfigScope};
 use kafkarium_base::{config_table, static_config};
@@ -514,42 +514,57 @@ fn resolve_topic_config(
             .unwrap_or(defaults.min_cleanable_dirty_millionths),
         compression_type: value("compression.type"),
         validates_compressed_records: validation.is_none_or(|value| is_true(&value)),
-        leader_throttle: leader_throttle(
+        leader_throttle: throttled_replicas(
             image,
             cluster,
             broker,
+            LEADER_THROTTLE_RATE,
             &value("leader.replication.throttled.replicas"),
+        ),
+        follower_throttle: throttled_replicas(
+            image,
+            cluster,
+            broker,
+            FOLLOWER_THROTTLE_RATE,
+            &value("follower.replication.throttled.replicas"),
         ),
     }
 }
 
-/// A broker's `leader.replication.throttled.rate`, in bytes per second; `None` for no limit.
-pub(crate) fn leader_throttle_rate(
+/// The setting of a broker that limits what it sends to throttled replicas.
+pub(crate) const LEADER_THROTTLE_RATE: &str = "leader.replication.throttled.rate";
+/// The setting of a broker that limits what it receives for throttled replicas.
+pub(crate) const FOLLOWER_THROTTLE_RATE: &str = "follower.replication.throttled.rate";
+
+/// A broker's value of one of these two settings, in bytes per second; `None` for no limit.
+pub(crate) fn throttle_rate(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     broker: BrokerId,
+    rate_setting: &str,
 ) -> Option<u64> {
-    let rate = broker_config_value(image, cluster, broker, "leader.replication.throttled.rate")?;
+    let rate = broker_config_value(image, cluster, broker, rate_setting)?;
     let rate: u64 = rate.trim().parse().ok()?;
     let is_unlimited = rate >= i64::MAX.unsigned_abs();
     (!is_unlimited).then_some(rate)
 }
 
-/// The throttle for a leader on this broker, from a list of throttled replicas (`0:1,3:2`, `*`).
-fn leader_throttle(
+/// A topic's throttle on this broker, from a list of throttled replicas (`0:1,3:2`, `*`).
+fn throttled_replicas(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
+    rate_setting: &str,
     replicas: &str,
-) -> Option<LeaderThrottle> {
+) -> Option<ThrottledReplicas> {
     let broker = broker?;
     if replicas.is_empty() {
         return None;
     }
 
-    let rate = leader_throttle_rate(image, cluster, broker)?;
+    let rate = throttle_rate(image, cluster, broker, rate_setting)?;
     if replicas == "*" {
-        return Some(LeaderThrottle { partitions: None, rate });
+        return Some(ThrottledReplicas { partitions: None, rate });
     }
 
     let partition_on_this_broker = |replica: &str| {
@@ -561,7 +576,7 @@ fn leader_throttle(
     };
     let partitions: Vec<i32> =
         config_table::split_list(replicas).filter_map(partition_on_this_broker).collect();
-    (!partitions.is_empty()).then_some(LeaderThrottle { partitions: Some(partitions), rate })
+    (!partitions.is_empty()).then_some(ThrottledReplicas { partitions: Some(partitions), rate })
 }
 
 /// A broker configuration's value on a broker: dynamic, static or default; `None` for null and for

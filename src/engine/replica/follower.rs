@@ -23,6 +23,7 @@
 //! probes: empty fetches that the leader refuses at once. The connection keeps its order, so the
 //! response is lost if that of a later probe arrives first.
 
+use super::follower_throttle::follower_throttle_rate;
 use super::partition::ReplicaRoleState;
 use super::session::{INITIAL_SESSION_EPOCH, NO_SESSION_ID, next_session_epoch};
 use super::timers::ReplicaManagerTimer;
@@ -86,6 +87,8 @@ pub(crate) struct ReplicaFetcher {
     unpersisted: BTreeSet<PartitionId>,
     /// Those that wait after an error.
     paused: BTreeSet<PartitionId>,
+    /// Those that wait for the end of the throttle's pause (`follower_throttle.rs`).
+    throttled: BTreeSet<PartitionId>,
     /// Consecutive errors of a partition.
     errors: BTreeMap<PartitionId, u32>,
 }
@@ -100,6 +103,15 @@ impl ReplicaFetcher {
         self.sent.clear();
         self.to_forget.clear();
         self.to_send = self.partitions.difference(&self.paused).copied().collect();
+    }
+
+    /// Takes a partition out of the leader's session until the throttle releases it. Records that
+    /// are already on their way still count.
+    fn hold_back(&mut self, id: PartitionId) {
+        self.throttled.insert(id);
+        if self.sent.contains_key(&id) {
+            self.to_forget.insert(id);
+        }
     }
 
     /// Whether another request may be sent now.
@@ -133,9 +145,44 @@ impl ReplicaManager {
             fetcher.to_send.remove(&id);
             fetcher.unpersisted.remove(&id);
             fetcher.paused.remove(&id);
+            fetcher.throttled.remove(&id);
             fetcher.errors.remove(&id);
             fetcher.sent.remove(&id);
             fetcher.to_forget.insert(id);
+            self.touched_fetchers.insert(leader);
+            self.follower_throttle.forget_partition(id);
+        }
+    }
+
+    /// The throttle's pause begins: its partitions leave the sessions with the next requests.
+    pub(super) fn hold_back_throttled_fetches(&mut self, env: &ReplicaManagerContext) {
+        let mut fetchers = std::mem::take(&mut self.fetchers);
+        for fetcher in fetchers.values_mut() {
+            let active = fetcher.sent.keys().copied();
+            let throttled: Vec<PartitionId> =
+                active.filter(|id| self.must_pause_fetching(env, *id)).collect();
+            for id in throttled {
+                fetcher.hold_back(id);
+            }
+        }
+        self.fetchers = fetchers;
+    }
+
+    /// Fetches all partitions again that the throttle has held back.
+    pub(super) fn resume_throttled_fetches(&mut self) {
+        let throttled = self.fetchers.values().flat_map(|fetcher| &fetcher.throttled);
+        for id in Vec::from_iter(throttled.copied()) {
+            self.resume_throttled_fetch(id);
+        }
+    }
+
+    /// Fetches a partition again, if the throttle has held it back.
+    pub(super) fn resume_throttled_fetch(&mut self, id: PartitionId) {
+        if let Some(leader) = self.partitions.get(&id).and_then(|replica| replica.leader)
+            && let Some(fetcher) = self.fetchers.get_mut(&leader)
+            && fetcher.throttled.remove(&id)
+        {
+            self.queue_fetch_position(leader, id);
             self.touched_fetchers.insert(leader);
         }
     }
@@ -246,7 +293,7 @@ impl ReplicaManager {
     }
 
     /// Takes the positions for one request from the fetcher's queue. A partition whose records are
-    /// not persisted yet waits for that instead.
+    /// not persisted yet waits for that instead, and a throttled one for the end of the pause.
     fn take_fetch_positions(
         &self,
         cx: &Ctx,
@@ -266,7 +313,14 @@ impl ReplicaManager {
                 fetcher.unpersisted.insert(id);
                 continue;
             }
+            if self.must_pause_fetching(env, id) {
+                fetcher.hold_back(id);
+                continue;
+            }
 
+            // A throttled partition gets at most the bytes of one second at a time.
+            let rate = follower_throttle_rate(env, replica, id);
+            let rate_bytes = rate.and_then(|rate| u32::try_from(rate).ok()).unwrap_or(u32::MAX);
             let last_epoch = if forgets_epoch { None } else { replica.log.last_epoch() };
             partitions.push(ReplicaFetchPartition {
                 partition: id,
@@ -274,7 +328,7 @@ impl ReplicaManager {
                 fetch_offset: end,
                 last_fetched_epoch: last_epoch.unwrap_or(NO_LEADER_EPOCH),
                 log_start_offset: replica.log.start_offset(),
-                max_bytes: env.config.replica_fetch_max_bytes,
+                max_bytes: env.config.replica_fetch_max_bytes.min(rate_bytes),
             });
         }
         partitions
@@ -466,6 +520,7 @@ impl ReplicaManager {
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
             fetcher.errors.remove(&id);
         }
+        self.charge_follower_throttle(cx, env, &response);
         self.apply_leader_offsets(cx, id, response.high_watermark, response.log_start_offset);
     }
 

@@ -8,7 +8,7 @@
 
 use super::leader::PartitionLeaderState;
 use super::partition::{Replica, ReplicaRoleState};
-use super::throttle::partition_throttle_rate;
+use super::throttle::is_throttle_relaxed;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::controller::configs::topic_config_for_broker;
@@ -122,6 +122,7 @@ impl ReplicaManager {
         }
         if delta.is_snapshot || !delta.configs.is_empty() {
             self.apply_broker_throttle(cx, env);
+            self.apply_follower_throttle_rate(cx, env);
         }
 
         self.finish_step(cx, rpc, env);
@@ -294,6 +295,9 @@ impl ReplicaManager {
                 }
             } else {
                 replica.partition_epoch = state.partition_epoch;
+                if state.isr.contains(&env.broker) {
+                    self.resume_throttled_fetch(id);
+                }
             }
         }
 
@@ -327,10 +331,14 @@ impl ReplicaManager {
     ) {
         let ResolvedTopic { name, config } = resolve_topic_config(env, id.topic, configs);
         let Some(replica) = self.partitions.get_mut(&id) else { return };
-        let is_throttle_relaxed =
-            partition_throttle_rate(&replica.config, id).is_some_and(|old_rate| {
-                partition_throttle_rate(&config, id).is_none_or(|rate| rate > old_rate)
-            });
+        let old = &replica.config;
+        let may_send_more =
+            is_throttle_relaxed(old.leader_throttle.as_ref(), config.leader_throttle.as_ref(), id);
+        let may_receive_more = is_throttle_relaxed(
+            old.follower_throttle.as_ref(),
+            config.follower_throttle.as_ref(),
+            id,
+        );
 
         replica.log.configure_segments(&config);
         // Shared with the topic's other partitions.
@@ -338,8 +346,11 @@ impl ReplicaManager {
         replica.config = config;
 
         self.mark_for_maintenance(id);
-        if is_throttle_relaxed {
+        if may_send_more {
             self.end_throttle_pause(cx);
+        }
+        if may_receive_more {
+            self.reset_follower_throttle();
         }
     }
 

@@ -21,6 +21,7 @@ pub(crate) mod damaged;
 mod due_work;
 pub(crate) mod follower;
 pub(crate) mod follower_sessions;
+mod follower_throttle;
 pub(crate) mod isr;
 pub(crate) mod leader;
 mod log_dirs;
@@ -130,7 +131,9 @@ pub struct ReplicaManager {
     follower_sessions: BTreeMap<BrokerId, follower_sessions::FollowerFetchSession>,
     /// Followers whose waiting fetch may be answered at the end of this step.
     touched_followers: BTreeSet<BrokerId>,
+    /// The limit of what this broker sends to throttled replicas.
     throttle: throttle::ReplicationThrottle,
+    follower_throttle: follower_throttle::FollowerThrottle,
     client_fetches: session::BrokerFetchSessionManager,
     purgatory: purgatory::Purgatory,
     rejected: rejected_batches::RetriableBatchRejections,
@@ -337,6 +340,7 @@ impl ReplicaManager {
             ReplicaManagerTimer::ClientFetch(parked) => self.expire_client_fetch(cx, env, parked),
             ReplicaManagerTimer::PeerFetch(peer) => self.expire_follower_fetch(cx, peer),
             ReplicaManagerTimer::Throttle(peer) => self.unthrottle_follower(peer),
+            ReplicaManagerTimer::FollowerThrottle => self.end_follower_pause(),
             ReplicaManagerTimer::FetchPartition(leader, id) => self.resume_fetching(leader, id),
             ReplicaManagerTimer::Fetcher(leader) => {
                 self.touched_fetchers.insert(leader);

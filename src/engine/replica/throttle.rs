@@ -5,29 +5,29 @@
 //! split, and a longer pause follows if it exceeds the limit. The rate applies to all partitions of
 //! the broker together. Raising or removing a throttle ends the pause.
 //!
-//! Not here: the followers' throttle, `follower.replication.throttled.rate`, which would have no
-//! further effect.
+//! Not here: the limit of what a follower receives (`follower_throttle.rs`).
 
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
-use crate::controller::configs::leader_throttle_rate;
+use crate::controller::configs::{LEADER_THROTTLE_RATE, throttle_rate};
 use crate::io::Ctx;
-use kafkarium_base::config::TopicConfig;
+use kafkarium_base::config::ThrottledReplicas;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
-/// When the broker may send to throttled replicas again.
+/// The time that the throttled bytes of a broker take at its rate, in one direction.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ReplicationThrottle {
-    throttled_until: Instant,
+    /// When the bytes so far are within the rate again.
+    pub throttled_until: Instant,
     /// The rate from which the pause was computed, in bytes per second.
     rate: u64,
 }
 
 impl ReplicationThrottle {
     /// Extends the pause by the time that these bytes take at a rate, in bytes per second.
-    fn charge(&mut self, now: Instant, bytes: usize, rate: u64) {
+    pub(super) fn charge(&mut self, now: Instant, bytes: usize, rate: u64) {
         let duration_ms = (bytes as u64).saturating_mul(1_000) / rate.max(1);
         self.throttled_until = self.throttled_until.max(now).plus_millis(duration_ms);
         self.rate = rate;
@@ -41,18 +41,31 @@ impl ReplicationThrottle {
 
 /// The limit for a partition's replicas that are not in sync, in bytes per second; `None` for no
 /// limit.
-pub(super) fn partition_throttle_rate(config: &TopicConfig, id: PartitionId) -> Option<u64> {
-    let throttle = config.leader_throttle.as_ref()?;
+pub(super) fn partition_throttle_rate(
+    throttle: Option<&ThrottledReplicas>,
+    id: PartitionId,
+) -> Option<u64> {
+    let throttle = throttle?;
     let is_throttled =
         throttle.partitions.as_ref().is_none_or(|throttled| throttled.contains(&id.partition));
     is_throttled.then_some(throttle.rate)
+}
+
+/// Whether a change of the settings has raised or removed a partition's limit.
+pub(super) fn is_throttle_relaxed(
+    before: Option<&ThrottledReplicas>,
+    after: Option<&ThrottledReplicas>,
+    id: PartitionId,
+) -> bool {
+    let Some(old_rate) = partition_throttle_rate(before, id) else { return false };
+    partition_throttle_rate(after, id).is_none_or(|rate| rate > old_rate)
 }
 
 impl ReplicaManager {
     /// The limit for a partition's records to a follower, in bytes per second; `None` for no limit.
     pub(super) fn throttle_rate_limit(&self, id: PartitionId, follower: BrokerId) -> Option<u64> {
         let replica = self.partitions.get(&id)?;
-        let rate = partition_throttle_rate(&replica.config, id)?;
+        let rate = partition_throttle_rate(replica.config.leader_throttle.as_ref(), id)?;
         let is_in_sync = replica.as_leader()?.isr.contains(&follower);
         (!is_in_sync).then_some(rate)
     }
@@ -75,7 +88,7 @@ impl ReplicaManager {
     /// The settings of this broker may have changed: ends the pause if its rate is higher or gone.
     /// No replica notices that after the throttled partitions have moved away.
     pub(super) fn apply_broker_throttle(&mut self, cx: &Ctx, env: &ReplicaManagerContext) {
-        let rate = leader_throttle_rate(env.image, env.config, env.broker);
+        let rate = throttle_rate(env.image, env.config, env.broker, LEADER_THROTTLE_RATE);
         if !self.throttle.is_paused(cx.now, rate) {
             self.end_throttle_pause(cx);
         }

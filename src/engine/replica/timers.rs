@@ -25,6 +25,8 @@ pub(crate) enum ReplicaManagerTimer {
     PeerFetch(BrokerId),
     /// A throttled follower may receive more.
     Throttle(BrokerId),
+    /// This broker may fetch its throttled replicas again.
+    FollowerThrottle,
     /// A partition may be fetched again after an error.
     FetchPartition(BrokerId, PartitionId),
     /// A leader may be asked again after an error.
@@ -61,6 +63,7 @@ impl ReplicaManagerTimer {
             ReplicaManagerTimer::ClientFetch(_) => "a consumer's fetch has waited long enough",
             ReplicaManagerTimer::PeerFetch(_) => "a follower's fetch has waited long enough",
             ReplicaManagerTimer::Throttle(_) => "a throttled follower may have more",
+            ReplicaManagerTimer::FollowerThrottle => "a throttled follower fetches again",
             ReplicaManagerTimer::FetchPartition(..) | ReplicaManagerTimer::Fetcher(_) => {
                 "a follower fetches again after an error"
             }

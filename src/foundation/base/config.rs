@@ -566,10 +566,11 @@ pub enum TimestampType {
     LogAppendTime,
 }
 
-/// The replicas of a topic that their leader throttles, and the limit
-/// (`leader.replication.throttled.replicas`, `….rate`).
+/// The replicas of a topic that a broker throttles as their leader or as their follower, and the
+/// limit (`leader.replication.throttled.replicas`, `follower.replication.throttled.replicas`,
+/// `….rate`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LeaderThrottle {
+pub struct ThrottledReplicas {
     /// The partitions; `None` for all.
     pub partitions: Option<Vec<i32>>,
     /// Bytes per second.
@@ -611,7 +612,9 @@ pub struct TopicConfig {
     /// `compressed.records.validation.enable`, a configuration of brokers.
     pub validates_compressed_records: bool,
     /// How the leader of a partition throttles it; `None` if it does not.
-    pub leader_throttle: Option<LeaderThrottle>,
+    pub leader_throttle: Option<ThrottledReplicas>,
+    /// How a follower of a partition throttles it; `None` if it does not.
+    pub follower_throttle: Option<ThrottledReplicas>,
 }
 
 impl Default for TopicConfig {
@@ -637,6 +640,7 @@ impl Default for TopicConfig {
             compression_type: "producer".to_owned(),
             validates_compressed_records: true,
             leader_throttle: None,
+            follower_throttle: None,
         }
     }
 }
