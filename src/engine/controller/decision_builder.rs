@@ -163,9 +163,14 @@ impl<'a> ControllerDecisionBuilder<'a> {
         PartitionElectionRules {
             min_insync_replicas: configs::min_insync_replicas(self.image, self.config, topic),
             unclean_election: configs::allows_unclean_election(self.image, self.config, topic),
-            has_elr: self.image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1,
+            has_elr: self.has_elr(),
             mutant: self.config.mutant(),
         }
+    }
+
+    /// Whether the feature `eligible.leader.replicas.version` is on (KIP-966).
+    pub(crate) fn has_elr(&self) -> bool {
+        self.image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1
     }
 
     /// Changes a partition as `edit` requests, with all consequences. The new state, or `None` if

@@ -30,6 +30,9 @@ pub struct MetadataImage {
     pub epoch: i32,
     /// Registered brokers.
     pub brokers: BTreeMap<BrokerId, BrokerImage>,
+    /// The last log directory of each broker that was unregistered while it had replicas.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unregistered_directories: BTreeMap<BrokerId, DirectoryId>,
     pub topics: BTreeMap<TopicId, Arc<TopicImage>>,
     /// Topic ids by name.
     pub topic_ids: BTreeMap<String, TopicId>,
@@ -176,12 +179,7 @@ impl MetadataImage {
             }
             MetadataRecord::UnregisterBroker { broker, broker_epoch } => {
                 delta.brokers.insert(*broker);
-                let removed =
-                    self.brokers.remove(broker).expect("an unregistered broker was registered");
-                assert_eq!(
-                    removed.broker_epoch, *broker_epoch,
-                    "the registration that ends is the current one"
-                );
+                self.unregister_broker(*broker, *broker_epoch);
             }
             MetadataRecord::BrokerRegistrationChange {
                 broker,
@@ -236,6 +234,22 @@ impl MetadataImage {
             before.is_none_or(|before| before.broker_epoch < broker_epoch),
             "broker epochs rise"
         );
+        self.unregistered_directories.remove(&broker);
+    }
+
+    /// Removes a registration, and remembers its log directory. The directories of unregistered
+    /// brokers without replicas are forgotten, which limits their number.
+    fn unregister_broker(&mut self, broker: BrokerId, broker_epoch: i64) {
+        let removed = self.brokers.remove(&broker).expect("an unregistered broker was registered");
+        assert_eq!(
+            removed.broker_epoch, broker_epoch,
+            "the registration that ends is the current one"
+        );
+
+        let with_replicas: BTreeSet<BrokerId> =
+            self.partitions().flat_map(|(_, _, state)| &state.replicas).copied().collect();
+        self.unregistered_directories.insert(broker, removed.directory);
+        self.unregistered_directories.retain(|broker, _| with_replicas.contains(broker));
     }
 
     /// Sets those flags of a broker's registration that are `Some`.

@@ -224,10 +224,13 @@ fn remove_unclean_broker_replicas(
     is_wiped: bool,
 ) -> Option<PartitionId> {
     let keeps_elr = draft.config.has_mutant(Mutant::UncleanReplicaStaysEligible);
+    let leaves_last_in_sync =
+        is_wiped && draft.has_elr() && !draft.config.has_mutant(Mutant::WipedReplicaKeepsClaim);
     let is_affected = |partition: &PartitionState| {
         partition.isr.contains(&broker)
             || (partition.elr.contains(&broker) && !keeps_elr)
             || (is_wiped && partition.last_known_elr.contains(&broker))
+            || (leaves_last_in_sync && partition.last_in_sync.contains(&broker))
     };
 
     draft.change_partition_batch(from, is_affected, |draft, id, rules| {
@@ -270,7 +273,7 @@ fn write_fencing_record(draft: &mut ControllerDecisionBuilder, broker: BrokerId)
 }
 
 /// Removes a broker that leaves the cluster from every ISR and ELR, and from the replicas that were
-/// last in sync.
+/// last in sync. It stays the last known leader, in case it returns with the same disk.
 pub(super) fn on_broker_unregistered(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
     draft.set_broker_active(broker, false);
     draft.change_all_partitions(

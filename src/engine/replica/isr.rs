@@ -157,7 +157,7 @@ impl ReplicaManager {
         let Some(leader) = replica.as_leader_mut() else { return };
         match response.error {
             ErrorCode::None if is_current_epoch => {
-                self.apply_isr(cx, env, id, response.partition_epoch, &response.isr);
+                self.apply_isr(cx, env, id, response.partition_epoch, &response.isr, &response.elr);
             }
             ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => {
                 // The proposal has certainly failed, so the high watermark no longer waits for the
@@ -176,8 +176,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Adopts an ISR that the controller decided in this leader epoch, from its response or the
-    /// metadata, whichever comes first.
+    /// Adopts an ISR that the controller decided in this leader epoch, with the ELR of the same
+    /// partition epoch, from its response or the metadata, whichever comes first.
     pub(super) fn apply_isr(
         &mut self,
         cx: &mut Ctx,
@@ -185,6 +185,7 @@ impl ReplicaManager {
         id: PartitionId,
         partition_epoch: i32,
         isr: &[BrokerId],
+        elr: &[BrokerId],
     ) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
@@ -192,6 +193,7 @@ impl ReplicaManager {
 
         replica.partition_epoch = partition_epoch;
         leader.set_isr(isr, cx.now);
+        leader.has_eligible_replicas = !elr.is_empty();
         if cx.has_mutant(Mutant::ProgressWiped) {
             let replicas: Vec<BrokerId> =
                 std::mem::take(&mut leader.followers).into_keys().collect();

@@ -4,7 +4,7 @@
 //! Invariants: the maximal ISR has every replica that the controller may count as in sync, now or
 //! after a request in flight. The high watermark never exceeds what any of them has persisted. It
 //! does not advance while the committed ISR is below `min.insync.replicas` (strict min ISR,
-//! KIP-966). Requests are sent by `isr.rs`.
+//! KIP-966), or while the partition has eligible leader replicas. Requests are sent by `isr.rs`.
 
 use crate::controller::image::MetadataImage;
 use kafkarium_base::config::TopicConfig;
@@ -147,6 +147,8 @@ pub(crate) struct PartitionLeaderState {
     pub epoch_start: i64,
     /// The ISR as the controller has decided it.
     pub isr: Vec<BrokerId>,
+    /// Whether the controller's decision on that ISR has left replicas in the ELR.
+    pub has_eligible_replicas: bool,
     /// The ISR change that was requested from the controller.
     pub pending_isr: Option<PendingIsrChange>,
     /// All other replicas.
@@ -178,6 +180,7 @@ impl PartitionLeaderState {
         let mut leader = PartitionLeaderState {
             epoch_start,
             isr: isr.to_vec(),
+            has_eligible_replicas: false,
             pending_isr: None,
             followers: BTreeMap::new(),
             stalled_since: None,
@@ -261,6 +264,22 @@ impl PartitionLeaderState {
         self.isr.len() < self.min_isr(config)
     }
 
+    /// Whether the high watermark has to stay, so that the eligible replicas keep having every
+    /// committed record (KIP-966).
+    ///
+    /// Kafka's leader checks only the minimum. But the controller may have filled the ELR under a
+    /// higher minimum, which has not reached this broker yet.
+    fn holds_high_watermark(&self, context: &IsrCheckContext) -> bool {
+        let is_under_min_isr = self.is_under_min_isr(context.config);
+        match context.mutant {
+            Some(Mutant::HighWatermarkBelowMinIsr) => false,
+            Some(Mutant::HighWatermarkIgnoresElr | Mutant::EligibleReplicasNotCleared) => {
+                is_under_min_isr
+            }
+            _ => is_under_min_isr || self.has_eligible_replicas,
+        }
+    }
+
     /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is
     /// unknown or the ISR is too small. It also waits for replicas outside the ISR that keep up and
     /// may join, or they would never catch up with a busy leader.
@@ -270,9 +289,7 @@ impl PartitionLeaderState {
         log_end: i64,
         context: &IsrCheckContext,
     ) -> Option<i64> {
-        if self.is_under_min_isr(context.config)
-            && context.mutant != Some(Mutant::HighWatermarkBelowMinIsr)
-        {
+        if self.holds_high_watermark(context) {
             return None;
         }
 

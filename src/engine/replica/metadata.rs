@@ -291,7 +291,7 @@ impl ReplicaManager {
                 // the replicas.
                 leader.set_replicas(env.broker, &state.replicas, cx.now);
                 if is_newer {
-                    self.apply_isr(cx, env, id, state.partition_epoch, &state.isr);
+                    self.apply_isr(cx, env, id, state.partition_epoch, &state.isr, &state.elr);
                 }
             } else {
                 replica.partition_epoch = state.partition_epoch;
@@ -375,6 +375,7 @@ impl ReplicaManager {
         let log_end = replica.log.end_offset();
         let mut leader =
             PartitionLeaderState::new(log_end, env.broker, &state.replicas, &state.isr, cx.now);
+        leader.has_eligible_replicas = !state.elr.is_empty();
         leader.stalled_since = (replica.high_watermark < log_end).then_some(cx.now);
         let high_watermark = replica.high_watermark;
 

@@ -90,6 +90,8 @@ pub enum Mutant {
     NoRollWithoutTimestamps,
     RecoveredSegmentHasNoAge,
     ExpiredProducersRecovered,
+    HighWatermarkIgnoresElr,
+    WipedReplicaKeepsClaim,
 }
 
 /// The description of a mutant.
@@ -134,7 +136,12 @@ impl Mutant {
                 | Mutant::NoRollWithoutTimestamps
                 | Mutant::RecoveredSegmentHasNoAge
                 | Mutant::ExpiredProducersRecovered
-        )
+        ) || self.needs_fault_sequences()
+    }
+
+    /// Whether it shows only after one of the sequences of faults that the later idle seeds draw.
+    pub fn needs_fault_sequences(self) -> bool {
+        matches!(self, Mutant::HighWatermarkIgnoresElr | Mutant::WipedReplicaKeepsClaim)
     }
 }
 
@@ -716,6 +723,22 @@ pub const MUTANTS: &[MutantInfo] = &[
         "the recovery of a log brings back producers that have expired",
         "`ProducerStateManager.loadFromSnapshot`",
         &["ReplayEqualsLive"],
+    ),
+    define_mutant(
+        Mutant::HighWatermarkIgnoresElr,
+        "high-watermark-ignores-elr",
+        "a leader that does not know of a raised min.insync.replicas yet commits records that an \
+         eligible replica lacks",
+        "KIP-966 (Partition.handleAlterPartitionUpdate)",
+        &["LeaderCandidateCompleteness"],
+    ),
+    define_mutant(
+        Mutant::WipedReplicaKeepsClaim,
+        "wiped-replica-keeps-claim",
+        "a broker whose disk is replaced after a restart, or while it is unregistered, is elected \
+         in place of a replica that has the records",
+        "KIP-966 (last known leader)",
+        &["LeaderCompleteness", "LeaderCandidateCompleteness"],
     ),
 ];
 

@@ -463,6 +463,8 @@ pub struct AlterPartitionResult {
     pub leader_epoch: i32,
     /// The current ISR.
     pub isr: Vec<BrokerId>,
+    /// The current eligible leader replicas. Kafka's response does not have them.
+    pub elr: Vec<BrokerId>,
     /// The current partition epoch.
     pub partition_epoch: i32,
     /// The leader is still recovering.

@@ -233,7 +233,7 @@ pub(super) fn register_broker(
     }
 
     // The previous registration leaves the ISRs, and after an unclean shutdown the ELRs too.
-    let is_wiped = existing.is_some_and(|existing| existing.directory != request.directory);
+    let is_wiped = has_new_disk(draft, request);
     let is_clean =
         !is_wiped && existing.is_some_and(|existing| is_clean_restart(draft, existing, request));
     damaged::on_broker_registered(draft, broker, &request.damage);
@@ -267,6 +267,20 @@ pub(super) fn register_broker(
     sessions.renew(broker, now, UNKNOWN_METADATA_OFFSET);
 
     RegisterBrokerResponse { error: ErrorCode::None, broker_epoch }
+}
+
+/// Whether a broker registers with another log directory than the last time. With ELR that includes
+/// a broker that was unregistered meanwhile, because it can still be a last known leader.
+fn has_new_disk(draft: &ControllerDecisionBuilder, request: &RegisterBrokerRequest) -> bool {
+    if let Some(existing) = draft.image.brokers.get(&request.broker) {
+        return existing.directory != request.directory;
+    }
+    if !draft.has_elr() || draft.config.has_mutant(Mutant::WipedReplicaKeepsClaim) {
+        return false;
+    }
+
+    let last_directory = draft.image.unregistered_directories.get(&request.broker);
+    last_directory.is_some_and(|directory| *directory != request.directory)
 }
 
 /// Whether a broker with the same disk has kept all records: it names its last registration only

@@ -3,6 +3,7 @@
 use crate::controller::BrokerToControllerRequest;
 use crate::controller::brokers::check_broker_epoch;
 use crate::controller::harness::{ControllerHarness, broker_ids, directory_id};
+use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::observe::{EventKind, PartitionElectionReason};
 use kafka_protocol::messages::UnregisterBrokerRequest;
@@ -286,6 +287,75 @@ fn a_last_known_leader_with_a_new_disk_is_not_elected() {
     assert!(!cluster.send_healthy_heartbeat(1).is_fenced);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.elr, &state.last_known_elr), (None, &vec![], &vec![]));
+}
+
+/// Starts a broker with an empty disk.
+fn start_with_new_disk(cluster: &mut ControllerHarness, id: i32) {
+    let disk = directory_id(100 + id);
+    assert_eq!(cluster.register_with_directory(id, disk, -1).error, ErrorCode::None);
+    assert!(!cluster.send_healthy_heartbeat(id).is_fenced);
+}
+
+fn unregister(cluster: &mut ControllerHarness, id: i32) {
+    let request = UnregisterBrokerRequest::default().with_broker_id(id.into());
+    cluster.send_admin_request(ApiKey::UnregisterBroker, &request);
+    assert!(!cluster.image().brokers.contains_key(&BrokerId(id)));
+}
+
+#[test]
+fn a_replica_that_restarts_and_then_gets_a_new_disk_is_not_elected() {
+    let mut cluster = ControllerHarness::with_brokers(3);
+    let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
+    cluster.start_broker(3, -1);
+    cluster.start_broker(2, -1);
+    cluster.expire_broker_session(2);
+    assert_eq!(cluster.partition_state(partition).last_in_sync, broker_ids(&[3, 2]));
+
+    start_with_new_disk(&mut cluster, 2);
+    start_with_new_disk(&mut cluster, 1);
+    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(3)));
+}
+
+#[test]
+fn an_unregistered_last_leader_is_elected_only_with_the_same_disk() {
+    for (has_new_disk, leader) in [(false, 1), (true, 2)] {
+        let mut cluster = ControllerHarness::with_brokers(2);
+        let partition = cluster.create_topic("orders", &[&[1, 2]]);
+        cluster.advance_time(cluster.config.broker_session_timeout_ms);
+        unregister(&mut cluster, 1);
+        cluster.start_broker(2, -1);
+        assert_eq!(cluster.partition_state(partition).leader, None);
+
+        let snapshot = cluster.image().to_snapshot_bytes();
+        let restored = MetadataImage::from_snapshot_bytes(&snapshot).expect("just written");
+        assert_eq!(&restored, cluster.image());
+        cluster.replace_controller();
+
+        if has_new_disk {
+            start_with_new_disk(&mut cluster, 1);
+        } else {
+            cluster.start_broker(1, -1);
+        }
+        assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(leader)));
+        assert!(cluster.image().unregistered_directories.is_empty());
+    }
+}
+
+#[test]
+fn only_the_directories_of_unregistered_brokers_with_replicas_are_remembered() {
+    let mut cluster = ControllerHarness::with_brokers(4);
+    cluster.create_topic("orders", &[&[1, 2]]);
+    let snapshot = cluster.image().to_snapshot_bytes();
+    let text = String::from_utf8_lossy(&snapshot);
+    assert!(!text.contains("unregistered"), "it is a snapshot as earlier versions wrote it");
+    assert!(MetadataImage::from_snapshot_bytes(&snapshot).is_ok());
+
+    for id in [2, 3, 4] {
+        unregister(&mut cluster, id);
+    }
+    let remembered = Vec::from_iter(cluster.image().unregistered_directories.clone());
+    assert_eq!(remembered, [(BrokerId(2), directory_id(2))]);
 }
 
 #[test]

@@ -68,6 +68,7 @@ fn alter_partition(
         leader: after.leader,
         leader_epoch: after.leader_epoch,
         isr: after.isr.clone(),
+        elr: after.elr.clone(),
         partition_epoch: after.partition_epoch,
         is_recovering: after.is_recovering,
     }
@@ -80,6 +81,7 @@ fn error_result(item: &AlterPartitionItem, error: ErrorCode) -> AlterPartitionRe
         leader: None,
         leader_epoch: -1,
         isr: Vec::new(),
+        elr: Vec::new(),
         partition_epoch: -1,
         is_recovering: false,
     }

@@ -400,6 +400,7 @@ impl World {
                 leader: state.leader,
                 leader_epoch: state.leader_epoch,
                 isr: state.isr.clone(),
+                elr: state.elr.clone(),
                 partition_epoch: state.partition_epoch,
                 is_recovering: false,
             });

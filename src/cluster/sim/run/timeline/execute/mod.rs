@@ -13,6 +13,8 @@ mod failover_tests;
 mod failure_tests;
 mod host;
 mod query;
+#[cfg(test)]
+mod replication_tests;
 pub(crate) mod tail;
 #[cfg(test)]
 mod tests;
