@@ -217,10 +217,17 @@ fn a_plan_that_failed_passes() {
 
 #[test]
 fn without_its_fix_a_plan_fails_again() {
-    let mut file = FaultPlanFile::parse(include_str!("../plans/79000214.plan")).expect("a plan");
-    file.options.mutant = Some(Mutant::LossNotCompared);
-    let broken = file.to_run().run_and_report().failure.expect("a rule is broken");
-    assert_eq!(broken.violation.rule, "MetadataLeaderCompleteness");
+    let voter = include_str!("../plans/79000214.plan");
+    let wiped = include_str!("../plans/10000005.plan");
+    for (plan, mutant, rule) in [
+        (voter, Mutant::LossNotCompared, "MetadataLeaderCompleteness"),
+        (wiped, Mutant::WipedReplicaKeepsClaim, "LeaderCandidateCompleteness"),
+    ] {
+        let mut file = FaultPlanFile::parse(plan).expect("a plan");
+        file.options.mutant = Some(mutant);
+        let broken = file.to_run().run_and_report().failure.expect("a rule is broken");
+        assert_eq!(broken.violation.rule, rule);
+    }
 }
 
 /// A seed, and the other options of `kafkarium sim`.

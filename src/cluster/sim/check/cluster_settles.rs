@@ -51,7 +51,8 @@ fn running(world: &World, id: BrokerId) -> Option<&Broker> {
     node.broker.as_ref()
 }
 
-fn are_connected(world: &World, one: BrokerId, other: BrokerId) -> bool {
+/// Whether both nodes run, and neither direction between them is cut.
+pub(crate) fn are_connected(world: &World, one: BrokerId, other: BrokerId) -> bool {
     let is_open = |link| !world.links.faults(link).is_blocked();
     running(world, one).is_some()
         && running(world, other).is_some()
@@ -76,7 +77,7 @@ fn reaches_majority(world: &World, id: BrokerId) -> bool {
 
 /// The active controller that is connected to a majority. One that only receives fetches may still
 /// believe that it is active.
-fn find_controller(world: &World) -> Option<&Broker> {
+pub(crate) fn find_controller(world: &World) -> Option<&Broker> {
     let with_majority = world.nodes.keys().filter(|id| reaches_majority(world, **id));
     let active = with_majority
         .filter_map(|id| running(world, *id))

@@ -3,7 +3,8 @@
 //!
 //! Not here: which actions a seed draws (`story.rs`).
 
-use crate::check::cluster_settles::THROTTLED_REPLICAS;
+use crate::check::cluster_settles::{THROTTLED_REPLICAS, are_connected, find_controller};
+use crate::faults::idle::may_unregister;
 use crate::user_actions::{
     BROKER_RESOURCE, GROUP_KEY, TOPIC_RESOURCE, TRANSACTION_KEY, alter_config_request,
     find_coordinator_request, offset_commit_request, produce_request,
@@ -17,7 +18,7 @@ use kafka_protocol::messages::delete_records_request::{
 };
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest,
-    InitProducerIdRequest, TransactionalId,
+    InitProducerIdRequest, TransactionalId, UnregisterBrokerRequest,
 };
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::values::join_ids;
@@ -65,6 +66,8 @@ pub(super) enum IdleAction {
         to: Vec<BrokerId>,
     },
     ElectPreferred,
+    /// Unregisters a broker, running or not, unless a partition could never get a leader again.
+    Unregister(BrokerId),
     DeleteRecords {
         topic: &'static str,
     },
@@ -85,6 +88,12 @@ impl IdleAction {
     pub(super) fn throttle_replicas(topic: &'static str, is_throttled: bool) -> IdleAction {
         let value = is_throttled.then(|| "*".to_owned());
         IdleAction::Configure { topic, name: THROTTLED_REPLICAS, value }
+    }
+
+    /// Sets a topic's `min.insync.replicas`.
+    pub(super) fn set_min_isr(topic: &'static str, minimum: usize) -> IdleAction {
+        let value = Some(minimum.to_string());
+        IdleAction::Configure { topic, name: "min.insync.replicas", value }
     }
 
     /// Sends the requests of the action; `None` if there is no broker to send them to.
@@ -110,6 +119,14 @@ impl IdleAction {
                     .with_topic_partitions(None)
                     .with_timeout_ms(TIMEOUT_MS);
                 (admin_broker(world)?, Request::ElectLeaders(request))
+            }
+            IdleAction::Unregister(broker) => {
+                if !may_unregister(world, *broker) {
+                    return None;
+                }
+                // A request that waits for a link would arrive in another state.
+                let request = UnregisterBrokerRequest::default().with_broker_id(broker.0.into());
+                (broker_connected_to_controller(world)?, Request::UnregisterBroker(request))
             }
             IdleAction::DeleteRecords { topic } => {
                 (leader_of(world, topic)?, build_delete_records(topic))
@@ -148,8 +165,11 @@ impl SimFaultInjector for IdleAction {
     fn inject(&self, world: &mut World) -> SimStepOutcome {
         world.trace.add_line(world.now, format_args!("the user {self}"));
         if self.send(world).is_some() {
-            let is_record = matches!(self, IdleAction::Produce(_));
-            let label = if is_record { "single records" } else { "other requests of the user" };
+            let label = match self {
+                IdleAction::Produce(_) => "single records",
+                IdleAction::Unregister(_) => "requests to unregister a broker",
+                _ => "other requests of the user",
+            };
             *world.counts.entry(label).or_default() += 1;
         }
         SimStepOutcome::default()
@@ -170,6 +190,7 @@ impl fmt::Display for IdleAction {
             IdleAction::SetThrottleRate(None) => write!(f, "deletes {THROTTLE_RATE}"),
             IdleAction::Reassign { topic, to } => write!(f, "moves {topic} to {}", join_ids(to)),
             IdleAction::ElectPreferred => f.write_str("elects the preferred leaders"),
+            IdleAction::Unregister(broker) => write!(f, "unregisters broker {broker}"),
             IdleAction::DeleteRecords { topic } => write!(f, "deletes the records of {topic}"),
             IdleAction::FindCoordinators => f.write_str("asks for coordinators"),
             IdleAction::CommitOffset { topic } => write!(f, "commits an offset of {topic}"),
@@ -191,6 +212,11 @@ fn admin_broker(world: &World) -> Option<BrokerId> {
     let ends = running
         .filter_map(|(id, node)| Some((node.broker.as_ref()?.metadata_image().end_offset, *id)));
     ends.max().map(|(_, id)| id)
+}
+
+fn broker_connected_to_controller(world: &World) -> Option<BrokerId> {
+    let controller = find_controller(world)?.config().broker;
+    world.brokers().map(|(id, _)| *id).find(|id| are_connected(world, *id, controller))
 }
 
 fn transactional_id() -> TransactionalId {

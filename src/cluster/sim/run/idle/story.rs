@@ -1,11 +1,13 @@
 //! Draws the story of an idle seed: its topics with a few records, and then three to eight steps at
-//! a person's pace. A step is a fault, a repair, an admin command or a single record.
+//! a person's pace. A step is a fault, a repair, an admin command or a single record. In later seeds
+//! it can also be a sequence of faults that single steps would hardly ever form.
 //!
 //! Invariant: the story depends only on the seed and on the nodes of the cluster, so a plan can
 //! replace its faults and keep the rest.
 
 use super::actions::{IdleAction, SingleRecord};
 use crate::clients::NewTopic;
+use crate::faults::links::SimLinkFault;
 use crate::faults::{FaultPlan, SimDiskFault, SimFault};
 use crate::world::NodeCounts;
 use crate::world::disk::DiskDamageKind;
@@ -32,10 +34,28 @@ const FIRST_RECORDS: u64 = 3;
 /// The time between the first records of a topic, and between the requests of one step, in
 /// milliseconds.
 const REQUEST_GAP_MS: u64 = 400;
-/// No story is longer, in milliseconds. A step has at most two gaps.
+/// No story is longer, in milliseconds. A step has at most two gaps, unless it is the one sequence.
 pub(super) const STORY_MS_MAX: u64 = TOPICS_READY_MS
     + (FIRST_RECORDS + 2 * STEPS_MAX) * REQUEST_GAP_MS
-    + (STEPS_MAX + 1) * PAUSE_MS_MAX;
+    + (STEPS_MAX + 1) * PAUSE_MS_MAX
+    + SEQUENCE_MS_MAX;
+
+/// The bounds of the time between two faults of a sequence, in milliseconds: from less than a
+/// broker's session to several of them.
+const SEQUENCE_GAP_MS: (u64, u64) = (REQUEST_GAP_MS, 2_000);
+/// How many brokers go down in an outage at most.
+const OUTAGE_BROKERS_MAX: usize = 3;
+/// How many steps follow at most after each of them has had one.
+const FURTHER_OUTAGE_STEPS_MAX: u64 = 2;
+/// No sequence is longer, in milliseconds. An outage has a gap at its start, one for each broker,
+/// and at most three for each step.
+const SEQUENCE_MS_MAX: u64 =
+    (1 + 4 * OUTAGE_BROKERS_MAX as u64 + 3 * FURTHER_OUTAGE_STEPS_MAX) * SEQUENCE_GAP_MS.1;
+/// The longest delay of the messages to a leader whose metadata is late, in microseconds.
+const METADATA_DELAY_US: u64 = 250_000;
+/// The bounds of the time from a cut to a change that meets the shrink of an ISR, in milliseconds:
+/// just within `replica.lag.time.max.ms`.
+const BEFORE_SHRINK_MS: (u64, u64) = (600, 1_000);
 
 /// A throttle under which the pause after one record outlasts the run, in bytes per second.
 const SLOW_RATE: u64 = 1;
@@ -65,6 +85,8 @@ struct StoryBuilder {
     has_coordinators: bool,
     /// Whether data may still be destroyed: once, and only with three replicas.
     may_destroy_data: bool,
+    /// Whether a sequence of faults may still come: once, and only with several replicas.
+    may_add_sequence: bool,
     down: BTreeSet<BrokerId>,
     suspended: BTreeSet<BrokerId>,
     /// The cut directions.
@@ -74,8 +96,8 @@ struct StoryBuilder {
     next_producer_id: i64,
 }
 
-/// Draws the story for a cluster.
-pub(super) fn draw_story(mut rng: Prng, counts: NodeCounts) -> Story {
+/// Draws the story for a cluster. With `has_sequences`, one step can be a sequence of faults.
+pub(super) fn draw_story(mut rng: Prng, counts: NodeCounts, has_sequences: bool) -> Story {
     let brokers: Vec<BrokerId> = (1..=counts.brokers).map(BrokerId).collect();
     let replication_factor = brokers.len().min(*rng.choose(&[1, 2, 2, 3, 3, 3]).expect("a choice"));
     let mut builder = StoryBuilder {
@@ -86,6 +108,7 @@ pub(super) fn draw_story(mut rng: Prng, counts: NodeCounts) -> Story {
         has_timestamps: rng.chance(2, 3),
         has_coordinators: rng.chance(1, 3),
         may_destroy_data: replication_factor == 3,
+        may_add_sequence: has_sequences && replication_factor > 1,
         down: BTreeSet::new(),
         suspended: BTreeSet::new(),
         cuts: BTreeSet::new(),
@@ -185,6 +208,11 @@ impl StoryBuilder {
     }
 
     fn add_step(&mut self) {
+        if self.may_add_sequence && self.rng.chance(1, 3) {
+            self.add_sequence();
+            return;
+        }
+
         let has_fault = !self.down.is_empty()
             || !self.suspended.is_empty()
             || !self.cuts.is_empty()
@@ -292,6 +320,10 @@ impl StoryBuilder {
 
     fn start_node(&mut self) {
         let node = self.pick(&Vec::from_iter(self.down.iter().copied()));
+        self.add_start(node);
+    }
+
+    fn add_start(&mut self, node: BrokerId) {
         self.down.remove(&node);
         self.add_fault(SimFault::Disk(node, SimDiskFault::Heal));
         self.add_fault(SimFault::Start(node));
@@ -364,5 +396,120 @@ impl StoryBuilder {
         self.rng.shuffle(&mut to);
         to.truncate(self.replication_factor);
         self.add_action(IdleAction::Reassign { topic, to });
+    }
+
+    fn add_sequence(&mut self) {
+        self.may_add_sequence = false;
+        // A replaced disk beside a damaged one could leave no complete replica.
+        let has_destroyed_data = self.replication_factor == 3 && !self.may_destroy_data;
+        if has_destroyed_data || self.rng.chance(1, 4) {
+            self.add_raised_minimum();
+        } else {
+            self.add_outage();
+        }
+    }
+
+    fn add_sequence_gap(&mut self) {
+        let gap_ms = self.rng.next_between(SEQUENCE_GAP_MS.0, SEQUENCE_GAP_MS.1);
+        self.wait(gap_ms);
+    }
+
+    /// Takes several brokers down, one after the other. Then they are started, restarted,
+    /// unregistered or given new disks, in any order.
+    fn add_outage(&mut self) {
+        self.may_destroy_data = false;
+        let mut brokers = self.brokers.clone();
+        self.rng.shuffle(&mut brokers);
+        brokers.truncate(self.pick(&[1, 2, OUTAGE_BROKERS_MAX, OUTAGE_BROKERS_MAX]));
+
+        // With a high minimum, the controller knows several complete replicas to choose from.
+        if self.rng.chance(2, 3) {
+            for topic in TOPICS {
+                self.add_action(IdleAction::set_min_isr(topic, self.replication_factor));
+            }
+            self.add_sequence_gap();
+        }
+        for &broker in &brokers {
+            self.add_kill_or_stop(broker);
+        }
+
+        // In the same order, the last leader returns last.
+        if self.rng.chance(1, 3) {
+            self.rng.shuffle(&mut brokers);
+        }
+        for &broker in &brokers {
+            self.add_outage_step(broker);
+        }
+        for _ in 0..self.rng.next_between(0, FURTHER_OUTAGE_STEPS_MAX) {
+            let broker = self.pick(&brokers);
+            self.add_outage_step(broker);
+        }
+    }
+
+    fn add_kill_or_stop(&mut self, broker: BrokerId) {
+        let fault =
+            self.pick(&[SimFault::Kill(broker), SimFault::Kill(broker), SimFault::Stop(broker)]);
+        self.down.insert(broker);
+        self.add_fault(fault);
+        self.add_sequence_gap();
+    }
+
+    /// Prepares a broker's return in one of several ways, and starts it.
+    fn add_outage_step(&mut self, broker: BrokerId) {
+        match self.rng.next_below(3) {
+            0 => {}
+            1 => {
+                self.add_action(IdleAction::Unregister(broker));
+                self.add_sequence_gap();
+            }
+            _ => {
+                if self.down.contains(&broker) {
+                    self.add_start(broker);
+                    self.add_sequence_gap();
+                }
+                self.add_kill_or_stop(broker);
+            }
+        }
+
+        if self.rng.chance(1, 2) {
+            self.add_fault(SimFault::Wipe(broker));
+        }
+        self.add_start(broker);
+        self.add_sequence_gap();
+    }
+
+    /// Raises `min.insync.replicas` just when a leader removes a follower from its ISR, while the
+    /// messages to that leader are late.
+    fn add_raised_minimum(&mut self) {
+        let mut replicas = self.brokers.clone();
+        self.rng.shuffle(&mut replicas);
+        replicas.truncate(self.replication_factor);
+        let leader = replicas[0];
+        let follower = replicas[1];
+
+        self.add_action(IdleAction::set_min_isr(KEPT_TOPIC, 1));
+        self.add_action(IdleAction::Reassign { topic: KEPT_TOPIC, to: replicas });
+        self.add_sequence_gap();
+        self.add_action(IdleAction::ElectPreferred);
+        self.add_sequence_gap();
+
+        let is_delayed = |node: &BrokerId| {
+            ![leader, follower].contains(node) && !self.cuts.contains(&(*node, leader))
+        };
+        let delayed: Vec<BrokerId> = self.nodes.iter().copied().filter(is_delayed).collect();
+        for &node in &delayed {
+            self.add_fault(SimFault::Link(node, leader, SimLinkFault::Late(METADATA_DELAY_US)));
+        }
+        self.cuts.extend([(leader, follower), (follower, leader)]);
+        self.add_fault(SimFault::Cut(leader, follower));
+        self.add_record(KEPT_TOPIC);
+
+        let until_change_ms = self.rng.next_between(BEFORE_SHRINK_MS.0, BEFORE_SHRINK_MS.1);
+        self.wait(until_change_ms);
+        self.add_action(IdleAction::set_min_isr(KEPT_TOPIC, self.replication_factor));
+        self.add_sequence_gap();
+        for node in delayed {
+            self.add_fault(SimFault::HealOneWay(node, leader));
+        }
     }
 }
