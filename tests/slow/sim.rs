@@ -230,6 +230,17 @@ fn without_its_fix_a_plan_fails_again() {
     }
 }
 
+#[test]
+fn without_its_fix_a_raised_minimum_lets_a_leader_commit_too_much() {
+    let fixed = parse_seed_line("5116130 --idle");
+    let planted = SimOptions { mutant: Some(Mutant::HighWatermarkIgnoresElr), ..fixed };
+    let broken_rules = [fixed, planted].map(|options| {
+        let report = SimRun::new(options, None).run_and_report();
+        report.failure.map(|failure| failure.violation.rule)
+    });
+    assert_eq!(broken_rules, [None, Some("LeaderCandidateCompleteness")]);
+}
+
 /// A seed, and the other options of `kafkarium sim`.
 fn parse_seed_line(seed: &str) -> SimOptions {
     let mut args = seed.split(' ');

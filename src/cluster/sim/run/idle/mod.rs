@@ -10,7 +10,7 @@
 mod actions;
 mod story;
 
-use super::{SimOptions, clients};
+use super::{SimOptions, clients, mutants};
 use crate::check::InvariantViolation;
 use crate::check::cluster_settles::{self, IsrJoinChecker, WriteJudge};
 use crate::check::nothing_overdue::OverdueWorkChecker;
@@ -110,8 +110,10 @@ impl IdleRun {
         options: SimOptions,
         plan: Option<FaultPlan>,
     ) -> (IdleRun, FaultPlan) {
-        let has_sequences = options.seed >= FIRST_SEED_WITH_SEQUENCES
-            || options.mutant.is_some_and(Mutant::needs_fault_sequences);
+        // The search for a mutant tries only the first seeds.
+        let is_searched = options.seed <= mutants::SEEDS_MAX
+            && options.mutant.is_some_and(Mutant::needs_fault_sequences);
+        let has_sequences = options.seed >= FIRST_SEED_WITH_SEQUENCES || is_searched;
         let rng = Prng::new(world.seed()).fork("idle story");
         let story = story::draw_story(rng, world.node_counts(), has_sequences);
         clients::add_topic_creator(world, &story.topics);
