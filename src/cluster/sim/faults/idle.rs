@@ -8,7 +8,7 @@
 //! Not here: which faults a seed draws (`run/idle/story.rs`).
 
 use super::{FaultPlan, SimDiskFault, SimFault};
-use crate::check::cluster_settles::find_controller;
+use crate::world::connectivity::find_controller;
 use crate::world::{ScheduledSimEvent, SimFaultInjector, SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;

@@ -6,6 +6,7 @@ mod ack_audit;
 pub mod chunked_list;
 mod clients;
 pub(crate) mod clock;
+pub(crate) mod connectivity;
 pub(crate) mod disk;
 mod event_targets;
 mod expiry;

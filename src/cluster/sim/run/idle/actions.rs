@@ -3,12 +3,13 @@
 //!
 //! Not here: which actions a seed draws (`story.rs`).
 
-use crate::check::cluster_settles::{THROTTLED_REPLICAS, are_connected, find_controller};
+use crate::check::cluster_settles::THROTTLED_REPLICAS;
 use crate::faults::idle::may_unregister;
 use crate::user_actions::{
     BROKER_RESOURCE, GROUP_KEY, TOPIC_RESOURCE, TRANSACTION_KEY, alter_config_request,
     find_coordinator_request, offset_commit_request, produce_request,
 };
+use crate::world::connectivity::{are_connected, find_controller};
 use crate::world::{SimFaultInjector, SimProcessState, SimStepOutcome, World};
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,

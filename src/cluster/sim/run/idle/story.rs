@@ -1,6 +1,6 @@
 //! Draws the story of an idle seed: its topics with a few records, and then three to eight steps at
-//! a person's pace. A step is a fault, a repair, an admin command or a single record. In later seeds
-//! it can also be a sequence of faults that single steps would hardly ever form.
+//! a person's pace. A step is a fault, a repair, an admin command or a single record. In later
+//! seeds it can also be a sequence of faults that single steps would hardly ever form.
 //!
 //! Invariant: the story depends only on the seed and on the nodes of the cluster, so a plan can
 //! replace its faults and keep the rest.
