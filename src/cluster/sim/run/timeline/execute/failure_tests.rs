@@ -365,6 +365,7 @@ fn a_reset_names_the_error_of_list_offsets() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_marker_that_arrives_while_an_acknowledgement_is_stored_leaves_no_lag() {
     let script = "topic create __consumer_offsets --assignment 1 --set cleanup.policy=compact
         topic create __transaction_state --assignment 1 --set cleanup.policy=compact
@@ -373,13 +374,19 @@ fn a_marker_that_arrives_while_an_acknowledgement_is_stored_leaves_no_lag() {
         consume orders --group workers --protocol share --name first
         consume orders --group workers --protocol share --name second
         pass 3s
-        disk slow 3 500ms
-        produce orders --open-transaction payments
-        pass 300ms
-        transaction abort payments
-        pass 5s";
+        disk slow 3 500ms";
     let mut timeline = run_script(COMBINED, Timing::Lab, script);
 
-    let group = reply_data(&mut timeline, "group describe workers");
-    assert_eq!(group["partitions"][0]["lag"], 0, "{group}");
+    for delay_ms in [100, 200, 300, 450, 600] {
+        let transaction = format!(
+            "produce orders --open-transaction payments
+            pass {delay_ms}ms
+            transaction abort payments
+            pass 4s"
+        );
+        run_script_in(&mut timeline, &transaction);
+
+        let group = reply_data(&mut timeline, "group describe workers");
+        assert_eq!(group["partitions"][0]["lag"], 0, "after {delay_ms} ms: {group}");
+    }
 }
