@@ -238,7 +238,7 @@ fn badges(fault: &Fault, text: &str, held: usize) -> Vec<(BrokerId, String)> {
         Fault::Link((from, to), fault) => {
             let badge = |other: BrokerId| match fault {
                 LinkFault::Cut if other == CLIENTS => "no client".to_owned(),
-                LinkFault::Cut => format!("cut {other}"),
+                LinkFault::Cut => format!("cut from {other}"),
                 LinkFault::Hold if held > 0 => {
                     format!("holds {}", format_counted_noun(held, "message"))
                 }

@@ -176,7 +176,7 @@ pub struct NextBrokerTimer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultBadge {
     pub kind: FaultGlyphKind,
-    /// At most 9 cells: `+200 ms`, `full`, `cut 1 3`.
+    /// A few words: `+200 ms`, `disk full`, `cut from 3`.
     pub text: String,
 }
 

@@ -54,7 +54,7 @@ fn describe_cuts(peers: &BTreeSet<BrokerId>) -> Vec<String> {
         .collect();
     vec![
         format!("cut from {}", names.join(", ")),
-        format!("cut {}", names.join(",")),
+        format!("cut from {}", names.join(",")),
         format!("{} cuts", names.len()),
     ]
 }
