@@ -459,6 +459,8 @@ pub struct ReplicaStateReport {
     pub high_watermark: i64,
     /// Where consumers with read_committed stop.
     pub last_stable_offset: i64,
+    /// The producer whose transaction begins there, and has no marker in this log.
+    pub blocking_producer_id: Option<i64>,
     /// No batch from this offset on belongs to a transaction; `None` if that is not known.
     pub transactional_end: Option<i64>,
     /// The size of the log, in bytes.

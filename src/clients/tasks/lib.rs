@@ -32,7 +32,7 @@ use kafkarium_net::wall_ms;
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_schemas::{TopicSchemaFile, TopicSchemas};
 use kafkarium_view::ledger::{Ledger, LedgerReport, WorkloadId};
-use kafkarium_view::{TailId, TailUpdate, TopicTailRequest};
+use kafkarium_view::{CONSOLE_CLIENT_ID, TailId, TailUpdate, TopicTailRequest};
 use kafkarium_workload::job::{CollectorLimit, ConsumeJobOptions};
 use kafkarium_workload::{ClockSpeed, DEMO, LoadRecordSource, demo};
 use load::LoadProducerTask;
@@ -374,7 +374,7 @@ impl WorkloadTasks {
         let id = TailId(self.allocate_id());
         let tail = TailReader::open(
             &self.runtime,
-            self.shared.connection_config(jobs::CLIENT_ID),
+            self.shared.connection_config(CONSOLE_CLIENT_ID),
             self.shared.schemas(),
             request,
         );

@@ -3,7 +3,7 @@
 //! Invariants: an existing file is never overwritten. A file that would lack records is removed,
 //! unless the cluster has deleted them.
 
-use super::jobs::{CLIENT_ID, to_decoded_record};
+use super::jobs::to_decoded_record;
 use super::tail::{POLL_TIMEOUT, STEP_ITEMS};
 use crate::WorkloadTasks;
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_schemas::{KeyOrValue, TopicSchemas, wire};
-use kafkarium_view::{RecordFileFormat, SaveRecordsRequest, TailTopicState};
+use kafkarium_view::{CONSOLE_CLIENT_ID, RecordFileFormat, SaveRecordsRequest, TailTopicState};
 use kafkarium_workload::scan::client::TopicScanClient;
 use kafkarium_workload::scan::{ScanItem, TopicScan};
 use kafkarium_workload::stall::StallTimedReader;
@@ -36,7 +36,7 @@ impl RecordSaver {
     pub(crate) fn new(workload: &WorkloadTasks, request: &SaveRecordsRequest) -> RecordSaver {
         RecordSaver {
             runtime: workload.runtime.clone(),
-            config: workload.connection_config(CLIENT_ID),
+            config: workload.connection_config(CONSOLE_CLIENT_ID),
             schemas: workload.schemas(),
             request: request.clone(),
         }

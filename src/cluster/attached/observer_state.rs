@@ -664,6 +664,7 @@ impl AttachedObserverState {
         // An open transaction can be the cause of a lag, and is a finding of its own.
         let transactions = groups.is_some()
             || !view.health.lagging.is_empty()
+            || !view.health.stuck.is_empty()
             || view.health.long_transaction.is_some();
 
         let sorts_topics_by_offsets = request.topics.as_ref().is_some_and(|request| {

@@ -1,6 +1,7 @@
 //! The result of `status` for every cluster, hosted or attached: its health, its text and its JSON.
 //!
-//! Invariant: `mention_of` is the only list of the problems that degrade a cluster.
+//! Invariant: `mention_of` is the only list of the problems that degrade a cluster. It has no
+//! default, so each new problem or cause needs a decision.
 //!
 //! Not here: how a host collects the values (`execute`, `kafkarium_attached`).
 
@@ -12,11 +13,16 @@ use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;
 use kafkarium_view::assessment::{Finding, Problem};
-use kafkarium_view::{
-    AttachedClusterStatus, BrokerCard, BrokerState, DiagnosisCause, PartitionHealthCounts,
+use kafkarium_view::status::{
+    PartitionCountsReport, StatusReport, UnreachableAddress, ZombieLeader,
 };
-use serde::{Deserialize, Serialize};
+use kafkarium_view::{
+    AttachedClusterStatus, BrokerCard, BrokerState, ClusterProblemDiagnosis, DiagnosisCause,
+    PartitionHealthCounts,
+};
 use serde_json::{Value, json};
+
+pub use kafkarium_view::status::{ClusterHealth, RecordCounts, UnseenPart};
 
 /// A broker as `broker list` shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,20 +49,6 @@ impl From<&BrokerCard> for BrokerListCommandRow {
             rack: card.rack.clone(),
         }
     }
-}
-
-/// The health of a cluster, in one word.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ClusterHealth {
-    /// Every broker answers and has space, no controller is missing, and every partition has a
-    /// leader and all its replicas in sync.
-    Healthy,
-    /// Something is wrong.
-    Degraded,
-    /// No broker answers.
-    #[serde(rename = "silent")]
-    Unreachable,
 }
 
 /// What `status` reports.
@@ -104,31 +96,15 @@ pub struct AttachedStatus {
     pub not_seen: Vec<UnseenPart>,
 }
 
-/// A part of the state that a cluster has not returned.
-#[derive(Serialize)]
-pub struct UnseenPart {
-    pub part: String,
-    pub why: String,
-    /// The missing ACL, if that is the reason.
-    pub right: Option<String>,
-    /// The command that grants it.
-    pub grant: Option<String>,
-}
-
-impl UnseenPart {
-    fn describe(&self) -> String {
-        let UnseenPart { part, why, right, grant } = self;
-        match (right, grant) {
-            (Some(right), Some(grant)) => {
-                format!("not seen: {part}, for want of {right}:\n  {grant}")
-            }
-            _ => format!("not seen: {part}, {why}"),
-        }
+fn describe_unseen(UnseenPart { part, why, right, grant }: &UnseenPart) -> String {
+    match (right, grant) {
+        (Some(right), Some(grant)) => format!("not seen: {part}, for want of {right}:\n  {grant}"),
+        _ => format!("not seen: {part}, {why}"),
     }
 }
 
 /// The number of partitions, and of those with a problem.
-#[derive(Clone, Copy, Serialize)]
+#[derive(Clone, Copy)]
 pub struct StatusPartitionCounts {
     pub all: u64,
     pub leaderless: u64,
@@ -136,9 +112,7 @@ pub struct StatusPartitionCounts {
     pub under_replicated: u64,
     /// The smaller count of the metadata, while no controller has removed such replicas from the
     /// ISRs.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub under_replicated_in_metadata: Option<u64>,
-    #[serde(skip)]
     internal: InternalPartitionCounts,
 }
 
@@ -214,30 +188,13 @@ impl StatusPartitionCounts {
     }
 }
 
-/// What became of the records of the cluster's own producers. Only `lost` includes those of other
-/// producers.
-#[derive(Clone, Copy, Serialize)]
-pub struct RecordCounts {
-    pub acked: u64,
-    pub lost: u64,
-    pub duplicated: u64,
-    pub reordered: u64,
-}
-
-impl RecordCounts {
-    fn describe(self) -> String {
-        let RecordCounts { acked, lost, duplicated, reordered } = self;
-        if lost > acked {
-            return format!(
-                "{} lost, counting those of all producers",
-                format_counted_noun(lost, "acknowledged record")
-            );
-        }
-        let acked = format_counted_noun(acked, "record");
-        format!(
-            "{acked} acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order"
-        )
+fn describe_records(RecordCounts { acked, lost, duplicated, reordered }: RecordCounts) -> String {
+    if lost > acked {
+        let lost = format_counted_noun(lost, "acknowledged record");
+        return format!("{lost} lost, counting those of all producers");
     }
+    let acked = format_counted_noun(acked, "record");
+    format!("{acked} acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
 }
 
 /// How `status` names a problem.
@@ -266,14 +223,74 @@ fn mention_of(finding: &Finding) -> Option<Mention> {
             Some(Mention::Line(finding.symptom()))
         }
         Problem::StaleLeader(_) => Some(Mention::Line(format!("zombie: {}", finding.symptom()))),
-        Problem::Diagnosed(diagnosis) => match diagnosis.cause {
-            DiagnosisCause::DiskFull => Some(Mention::InSummary),
-            DiagnosisCause::DiskFailed | DiagnosisCause::NotEnoughReplicas => {
-                Some(Mention::Line(finding.symptom()))
-            }
-            _ => None,
-        },
-        _ => None,
+        Problem::Diagnosed(diagnosis) => mention_of_diagnosis(diagnosis),
+
+        Problem::RuleBroken(_)
+        | Problem::RecordsLost(_)
+        | Problem::DiskLoss(_)
+        | Problem::UncleanElection(_)
+        | Problem::NoSpareVoter(_)
+        | Problem::Reassigning { .. } => None,
+        // These come with a problem of a partition, which decides.
+        Problem::CatchingUp(_) | Problem::NoCoordinator(_) => None,
+        Problem::GroupLag(_)
+        | Problem::GroupStuck(_)
+        | Problem::CommitBeyondLogEnd(_)
+        | Problem::OpenTransaction(_)
+        | Problem::Throttled(_)
+        | Problem::Bottleneck { .. }
+        | Problem::CommitIntervalUnknown { .. } => None,
+        // `ClusterStatus::health` tells a timeout from a denial.
+        Problem::NotObserved(_) => None,
+    }
+}
+
+/// The same for a problem of a disk, a link or a client.
+fn mention_of_diagnosis(diagnosis: &ClusterProblemDiagnosis) -> Option<Mention> {
+    use DiagnosisCause as Cause;
+
+    match diagnosis.cause {
+        Cause::DiskFull => Some(Mention::InSummary),
+        Cause::DiskFailed | Cause::NotEnoughReplicas => {
+            Some(Mention::Line(diagnosis.symptom.clone()))
+        }
+        Cause::ClientLinkDown => Some(Mention::Line(diagnosis.summary.clone())),
+        Cause::LinkDown => {
+            diagnosis.separates_isr.then(|| Mention::Line(diagnosis.summary.clone()))
+        }
+
+        // Requests still succeed. A stall that follows is a finding of its own.
+        Cause::LinkLosesMessages | Cause::SlowDisk | Cause::SlowLink | Cause::SlowClientLink => {
+            None
+        }
+        // The state of the host, or a finding about a node or a partition, decides.
+        Cause::Paused
+        | Cause::BrokerDown
+        | Cause::BrokerUnreachable
+        | Cause::DiskDamaged
+        | Cause::CatchingUp
+        | Cause::Unknown => None,
+        // These concern one client or group.
+        Cause::TlsHandshakeFailed
+        | Cause::LoginFailed
+        | Cause::UnsupportedVersion
+        | Cause::AccessDenied
+        | Cause::RecordTooLarge
+        | Cause::InvalidRecord
+        | Cause::UnknownTopic
+        | Cause::OffsetOutOfRange
+        | Cause::ProducerFenced
+        | Cause::MemberFenced
+        | Cause::RequestsFail
+        | Cause::RecordsDeleted
+        | Cause::NoLeader
+        | Cause::NoMember
+        | Cause::Rebalances
+        | Cause::OpenTransaction
+        | Cause::Quota
+        | Cause::HotPartition
+        | Cause::StuckConsumer
+        | Cause::SlowConsumer => None,
     }
 }
 
@@ -326,7 +343,7 @@ impl ClusterStatus {
                     );
                 }
                 lines.extend(hosted.faults.map(format_fault_count));
-                lines.extend(hosted.records.map(RecordCounts::describe));
+                lines.extend(hosted.records.map(describe_records));
             }
             StatusSource::Attached(attached) => {
                 if self.brokers.is_empty() {
@@ -336,7 +353,7 @@ impl ClusterStatus {
                 if self.partitions.is_some() {
                     lines.extend(format_reassignment_progress(&attached.totals));
                 }
-                lines.extend(attached.not_seen.iter().map(UnseenPart::describe));
+                lines.extend(attached.not_seen.iter().map(describe_unseen));
             }
         }
 
@@ -347,64 +364,53 @@ impl ClusterStatus {
 
     /// The status for programs.
     pub fn to_json(&self) -> Value {
-        let states = |nodes: &[BrokerListCommandRow]| -> Value {
-            nodes.iter().map(|node| (node.id.to_string(), node.state.name())).collect()
+        let (hosted, attached) = match &self.source {
+            StatusSource::Hosted(hosted) => (Some(hosted), None),
+            StatusSource::Attached(attached) => (None, Some(attached)),
         };
-        let mut data = json!({
-            "racks": self.racks().map(|(_, racks)| racks),
-            "brokers": states(&self.brokers),
-            "controller": self.controller,
-            "partitions": self.partitions,
-            "health": self.health(),
+        let states = |nodes: &[BrokerListCommandRow]| {
+            nodes.iter().map(|node| (node.id.to_string(), node.state.name().to_owned())).collect()
+        };
+
+        let partitions = self.partitions.map(|counts| PartitionCountsReport {
+            all: counts.all,
+            leaderless: counts.leaderless,
+            under_replicated: counts.under_replicated,
+            under_replicated_in_metadata: counts.under_replicated_in_metadata,
+            moving: attached.map(|attached| attached.totals.moving),
         });
-        if !self.dedicated_controllers.is_empty() {
-            data["dedicated_controllers"] = states(&self.dedicated_controllers);
-        }
-        if !self.full_disks.is_empty() {
-            data["full_disks"] = json!(self.full_disks);
-        }
+        let zombie = self.findings.iter().find_map(|finding| match &finding.problem {
+            Problem::StaleLeader(zombie) => Some(ZombieLeader {
+                broker: zombie.broker.0,
+                partitions: zombie.count.total(),
+                example: zombie.name.to_string(),
+            }),
+            _ => None,
+        });
+        let silence = attached.map(|attached| {
+            let errors = attached.connection.connection_errors.iter().cloned();
+            errors.map(|(address, why)| UnreachableAddress { address, why }).collect()
+        });
 
-        let problems = self.problem_lines();
-        if !problems.is_empty() {
-            data["problems"] = json!(problems);
-        }
-        for finding in &self.findings {
-            if let Problem::StaleLeader(zombie) = &finding.problem {
-                data["zombie"] = json!({
-                    "broker": zombie.broker,
-                    "partitions": zombie.count.total(),
-                    "example": zombie.name.to_string(),
-                });
-            }
-        }
-
-        match &self.source {
-            StatusSource::Hosted(hosted) => {
-                if hosted.is_paused {
-                    data["paused"] = json!(true);
-                }
-                data["faults"] = json!(hosted.faults);
-                data["records"] = json!(hosted.records);
-            }
-            StatusSource::Attached(attached) => {
-                if self.partitions.is_some() {
-                    data["partitions"]["moving"] = json!(attached.totals.moving);
-                }
-                let errors = attached.connection.connection_errors.iter();
-                data["cluster"] = json!(attached.name);
-                data["silence"] =
-                    errors.map(|(at, why)| json!({ "address": at, "why": why })).collect();
-                data["not_seen"] = json!(attached.not_seen);
-            }
-        }
-
-        if let Some(url) = &self.http_url {
-            data["http"] = json!(url);
-        }
-        if let Some(report) = &self.diagnosis {
-            data["why"] = json!(report);
-        }
-        data
+        json!(StatusReport {
+            brokers: states(&self.brokers),
+            dedicated_controllers: states(&self.dedicated_controllers),
+            controller: self.controller.map(|id| id.0),
+            partitions,
+            racks: self.racks().map(|(_, racks)| racks),
+            health: self.health(),
+            full_disks: self.full_disks.iter().map(|id| id.0).collect(),
+            problems: self.problem_lines(),
+            zombie,
+            http: self.http_url.clone(),
+            why: self.diagnosis.as_ref().map(|report| json!(report)),
+            paused: hosted.is_some_and(|hosted| hosted.is_paused),
+            faults: hosted.map(|hosted| hosted.faults),
+            records: hosted.map(|hosted| hosted.records),
+            cluster: attached.map(|attached| attached.name.clone()),
+            silence,
+            not_seen: attached.map(|attached| attached.not_seen.clone()),
+        })
     }
 
     /// The first line of the text: how many brokers are up, and which is the controller.

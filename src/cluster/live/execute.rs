@@ -267,7 +267,8 @@ impl ClusterCommandHost for LiveCluster {
             Polled {
                 is_done: time == ObservationTime::Trends
                     && has_stall_trend
-                    && !observer.any_group_has_lag(),
+                    && !observer.any_group_has_lag()
+                    && !observer.has_unconfirmed_long_transaction(),
                 value: observer.diagnosis_report(),
             }
         });

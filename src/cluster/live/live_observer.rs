@@ -10,6 +10,7 @@ use crate::events::describe_busy_periods;
 use crate::history::{
     BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveClusterEventHistory,
 };
+use kafkarium_base::format::format_duration_compact;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{BrokerEvent, EventKind as BrokerEventKind};
@@ -229,7 +230,8 @@ impl LiveObserver {
             }
 
             HostHistoryEvent::MachineStalled { by } => {
-                let text = format!("machine stalled {:.1} s", by.as_secs_f64());
+                let by_ms = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
+                let text = format!("machine stalled {}", format_duration_compact(by_ms));
                 self.stall_notice.show(text.clone(), Instant::now());
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause)
             }

@@ -51,7 +51,8 @@ impl ObserverCatchUp {
         let now = host.clock.now();
         let is_behind = host.history.unobserved_count() > UNOBSERVED_EVENTS_MAX
             || host.lock_subscriptions().awaits_start_offsets(now);
-        if is_behind {
+        // The silence of a link is measured over time, so a later `status` could not find it alone.
+        if is_behind || host.with_link_faults(|links| links.faulty_links().next().is_some()) {
             let supervisor = Arc::clone(supervisor);
             let refresh = move || supervisor.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
             // Without a thread, the next check tries again.

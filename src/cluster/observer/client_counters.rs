@@ -168,6 +168,11 @@ impl ClientTrafficCounters {
         let has_changed = match request {
             Request::Produce(produce) => counters.on_produce(token, produce, image),
             Request::Fetch(fetch) => {
+                let is_read_committed = Some(fetch.isolation_level != 0);
+                if counters.identity.is_read_committed != is_read_committed {
+                    Arc::make_mut(&mut counters.identity).is_read_committed = is_read_committed;
+                }
+
                 let has_new_start = counters.update_start_offsets(fetch, image, now);
                 let topics = fetch.topics.iter().filter_map(|topic| {
                     resolve_topic_id(image, &topic.topic, TopicId(topic.topic_id))

@@ -17,7 +17,8 @@ use kafkarium_protocol::response_errors::{
     connection_error, for_each_failed_topic, group_error, transaction_error,
 };
 use kafkarium_view::{
-    ClientError, ClientErrorKey, ClientErrorKind, ClientErrorResource, UNNAMED_CLIENT,
+    CONSOLE_CLIENT_ID, ClientError, ClientErrorKey, ClientErrorKind, ClientErrorResource,
+    UNNAMED_CLIENT,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -202,6 +203,10 @@ pub(crate) fn response_errors(
     response: &Response,
     image: &MetadataImage,
 ) -> Vec<ResponseError> {
+    if *client.client_id == *CONSOLE_CLIENT_ID {
+        return Vec::new();
+    }
+
     let error = |code, resource, partition| {
         let client =
             to_name(if client.client_id.is_empty() { UNNAMED_CLIENT } else { &client.client_id });
@@ -275,6 +280,12 @@ mod tests {
             );
         }
         assert_eq!(log.series[0].location(), "group billing");
+    }
+
+    #[test]
+    fn the_errors_of_the_console_are_not_counted_but_those_of_commands_are() {
+        let count = |client| heartbeat_errors(client, ErrorCode::UnknownMemberId).len();
+        assert_eq!([CONSOLE_CLIENT_ID, "kafkarium"].map(count), [0, 1]);
     }
 
     #[test]

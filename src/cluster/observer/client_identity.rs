@@ -18,6 +18,8 @@ pub struct ConnectionIdentity {
     pub group: Arc<str>,
     /// The transactional id that it writes with.
     pub transactional_id: Arc<str>,
+    /// Whether its last fetch was with read_committed.
+    pub is_read_committed: Option<bool>,
 }
 
 /// Identifies a client.

@@ -87,6 +87,12 @@ impl TransactionIndex {
         }
     }
 
+    /// The producer of the oldest transaction that has no marker, if that begins at or before an
+    /// offset.
+    pub(super) fn open_producer_at(&self, offset: i64) -> Option<i64> {
+        self.open.first().filter(|(first, _)| *first <= offset).map(|&(_, producer)| producer)
+    }
+
     /// Drops transactions that a high watermark has decided, which is final.
     pub(super) fn remove_replicated(&mut self, high_watermark: i64) {
         let replicated =

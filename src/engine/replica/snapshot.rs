@@ -127,6 +127,7 @@ impl ReplicaManager {
             persisted_end: replica.log.persisted_end(),
             high_watermark: replica.high_watermark,
             last_stable_offset: replica.log.last_stable_offset(replica.high_watermark),
+            blocking_producer_id: replica.log.blocking_producer_id(replica.high_watermark),
             transactional_end: Some(replica.log.transactional_end()),
             size_bytes: replica.log.size_bytes(),
             epochs: newest_epochs(&replica.log),

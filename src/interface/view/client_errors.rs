@@ -252,7 +252,7 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         ClientErrorMeaning {
             cause: DiagnosisCause::OffsetOutOfRange,
             severity: ClientErrorSeverity::Final,
-            reason: "Retention has deleted the records at its offset, or the log ends before it.",
+            reason: "The records at its offset were deleted, or the log ends before it.",
             advice: "The consumer continues as auto.offset.reset defines, and may skip records.",
         },
     ),

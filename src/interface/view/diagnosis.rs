@@ -27,6 +27,10 @@ pub struct ClusterProblemDiagnosis {
     /// When it was first observed, in cluster time.
     #[serde(skip)]
     pub since_ms: u64,
+    /// Whether it is a link that delivers nothing between the leader of a user's partition and a
+    /// member of its ISR.
+    #[serde(skip)]
+    pub separates_isr: bool,
 }
 
 impl ClusterProblemDiagnosis {

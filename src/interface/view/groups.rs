@@ -5,7 +5,7 @@
 //!
 //! Not here: the display.
 
-use super::{BrokerId, DiagnosisCause, Measured, PartitionName};
+use super::{BrokerId, ClusterProblemDiagnosis, DiagnosisCause, Measured, PartitionName};
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordRange, lag, member_label};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
@@ -103,7 +103,7 @@ pub struct GroupRow {
     pub members: Measured,
     /// Records up to the high watermark that it has not read; unknown without a committed offset.
     pub lag: Measured,
-    /// One of its members commits nothing although records wait.
+    /// It commits nothing in a partition although records wait.
     pub is_stuck: bool,
     /// The lag of the last minute, the newest last.
     pub lag_history: Vec<u64>,
@@ -192,7 +192,7 @@ pub enum GroupLagTrend {
     Idle,
 }
 
-/// A group that makes no progress although all its members are there.
+/// A group with members that makes no progress although records wait, whatever its state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StuckGroup {
     pub name: Arc<str>,
@@ -200,12 +200,14 @@ pub struct StuckGroup {
     pub partition: PartitionName,
     /// How many partitions have no new commits.
     pub partitions: usize,
-    /// For how long, in milliseconds.
+    /// For how long it could have committed there, in milliseconds.
     pub stalled_ms: u64,
     /// How many records wait there.
     pub behind: u64,
     /// The group subscribes to their topic, but has assigned them to no member.
     pub is_unassigned: bool,
+    /// The cause, if it was looked for. Unassigned partitions have none.
+    pub diagnosis: Option<ClusterProblemDiagnosis>,
 }
 
 impl StuckGroup {
@@ -400,7 +402,8 @@ pub struct GroupPartitionView {
     pub follower: Option<BrokerId>,
     /// The age of the record at the committed offset, in milliseconds; 0 if there is none.
     pub age_ms: Measured,
-    /// How long the committed offset has not moved although records wait, in milliseconds.
+    /// How long the committed offset has not moved although it could have, in milliseconds; 0
+    /// unless the group is stuck there.
     pub stalled_ms: u64,
     /// The lag of the last minute, the newest last.
     pub lag_history: Vec<u64>,
@@ -429,31 +432,22 @@ impl GroupDetail {
         self.other_kind.is_none() || self.assignor.is_some()
     }
 
-    /// The partitions without progress although records wait, the longest wait first.
-    /// The time before the group became stable does not count.
-    pub fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartitionView> {
-        let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
-        let is_stalled = |one: &&GroupPartitionView| {
-            (one.owner.is_some() || one.committed.is_none())
-                && one.stalled_ms >= STUCK_AFTER_MS
-                && !is_new
-        };
-        let mut stalled: Vec<&GroupPartitionView> =
-            self.partitions.iter().filter(is_stalled).collect();
-        stalled.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
-        stalled
-    }
-
-    /// The partitions without progress, if there are any.
+    /// The partitions without progress, if there are any. It names the one with the longest wait.
     pub fn stuck_summary(&self, now_ms: u64) -> Option<StuckGroup> {
-        if self.state != GroupState::Stable {
+        if self.state == GroupState::NoCoordinator {
             return None;
         }
 
-        let mut stalled = self.stalled_partitions(now_ms);
+        // Around a rebalance, a partition is only between two owners.
+        let is_settled =
+            self.state == GroupState::Stable && now_ms >= self.since_ms + STUCK_AFTER_MS;
+        let lacks_member = |one: &GroupPartitionView| is_settled && one.owner.is_none();
+
+        let mut stalled = Vec::from_iter(self.partitions.iter().filter(|one| one.stalled_ms > 0));
+        stalled.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
         let worst = *stalled.first()?;
-        let is_unassigned = worst.owner.is_none();
-        stalled.retain(|one| one.owner.is_none() == is_unassigned);
+        let is_unassigned = lacks_member(worst);
+        stalled.retain(|one| lacks_member(one) == is_unassigned);
         Some(StuckGroup {
             name: Arc::clone(&self.name),
             partition: worst.name.clone(),
@@ -461,6 +455,7 @@ impl GroupDetail {
             stalled_ms: worst.stalled_ms,
             behind: stalled.iter().filter_map(|one| one.lag().value()).sum(),
             is_unassigned,
+            diagnosis: None,
         })
     }
 }

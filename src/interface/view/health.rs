@@ -4,7 +4,7 @@
 
 use crate::{
     BrokerId, BrokerState, ClientError, ClusterProblemDiagnosis, GroupLagDiagnosis, Measured,
-    OpenTransaction, PartitionCount, PartitionName, PartitionSeverity, QuorumOutage, StuckGroup,
+    PartitionCount, PartitionName, PartitionSeverity, QuorumOutage, StuckGroup,
 };
 use std::sync::Arc;
 
@@ -14,6 +14,8 @@ pub struct HealthSummary {
     /// The broker that was lost last, if that still has effects or had some within the last half
     /// minute.
     pub last_outage: Option<OutageSummary>,
+    /// That broker is back and leads nothing, and a preferred election would change that.
+    pub awaits_preferred_election: bool,
     /// The steps of the last broker that failed, however long ago.
     pub failover: Option<FailoverSteps>,
     /// The brokers that do not answer an attached console, although their cluster lists them.
@@ -28,8 +30,8 @@ pub struct HealthSummary {
     /// Why the quorum cannot decide, and which voters may be elected.
     pub election: Option<QuorumOutage>,
     pub commit_stall: Option<CommitStall>,
-    /// The group that has made no progress for longest.
-    pub stuck: Option<StuckGroup>,
+    /// A few groups that make no progress and are not `lagging`, the longest wait first.
+    pub stuck: Vec<StuckGroup>,
     /// Records that were lost according to the ledger, with the rule that lost them.
     pub lost: Option<LostRecords>,
     /// The worst loss of records on a disk.
@@ -265,18 +267,37 @@ pub struct CommitBeyondLogEnd {
     pub partition_count: usize,
 }
 
-/// A transaction is reported once it has been open for this long, in milliseconds.
+/// A transaction is reported once it has held readers back for this long, in milliseconds.
 pub const LONG_TRANSACTION_MS: u64 = 10_000;
 
-/// The oldest transaction that has been open for [`LONG_TRANSACTION_MS`] or longer, and whose
-/// result is not decided.
+/// The transaction that has held readers back for longest, if that is [`LONG_TRANSACTION_MS`] or
+/// more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LongTransaction {
-    /// Its transactional id.
-    pub id: Arc<str>,
-    pub open: OpenTransaction,
+    /// Its transactional id, if a coordinator knows its producer.
+    pub id: Option<Arc<str>>,
+    /// The partition whose last stable offset it keeps below the high watermark, and that offset.
+    /// An attached cluster does not report them.
+    pub blocked: Option<(PartitionName, i64)>,
+    /// How long that offset has not moved, in milliseconds. Without one, it is the age of the
+    /// transaction by its coordinator's clock.
+    pub for_ms: Measured,
+    pub state: LongTransactionState,
     /// The number of all such transactions.
     pub transaction_count: usize,
+}
+
+/// What the coordinators report of a [`LongTransaction`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LongTransactionState {
+    /// Its result is not decided.
+    Ongoing { timeout_ms: u64, partitions: usize },
+    /// Its result is decided, and its marker is not committed in the partition.
+    Ending,
+    /// No coordinator will write its marker (KIP-664).
+    Hanging,
+    /// Its coordinator may be one that is missing.
+    Unknown,
 }
 
 /// The client with the longest recent throttle time.

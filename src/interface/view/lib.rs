@@ -53,6 +53,7 @@ mod recorded;
 mod rules;
 mod scene;
 mod sql;
+pub mod status;
 mod tail;
 mod topic_tree;
 mod topics;
@@ -89,8 +90,9 @@ pub use groups::{
 pub use health::{
     BlockedMove, BrokerCatchUpView, CommitBeyondLogEnd, CommitStall, DiskRecordLossView,
     FailoverSteps, GroupsWithoutCoordinator, HealthSummary, LONG_TRANSACTION_MS, LeaderCandidates,
-    LongTransaction, LostRecords, MoveObstacle, OutageSummary, SilentBroker, StaleLeader,
-    ThrottledClient, UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
+    LongTransaction, LongTransactionState, LostRecords, MoveObstacle, OutageSummary, SilentBroker,
+    StaleLeader, ThrottledClient, UncleanElection, UnhealthyPartition, UnreadableRecords,
+    VoterShortage,
 };
 pub use kafkarium_client::sasl::NewScramCredential;
 pub use kafkarium_command::time::LocalTimeZone;
@@ -103,7 +105,7 @@ pub use messages::{
     NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
     short_client_id,
 };
-pub use own_clients::{OwnClient, is_own_client_id};
+pub use own_clients::{CONSOLE_CLIENT_ID, OwnClient, is_own_client_id};
 pub use partition_detail::{
     FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, PartitionWriteState,
     ProducerDetailView, ReplicaLogView, TruncationStage, TruncationView, epoch_at,

@@ -55,6 +55,10 @@ impl OwnClient {
     }
 }
 
+/// The `client.id` with which the console reads records for its own screens. It shows its errors
+/// there, so they are no findings.
+pub const CONSOLE_CLIENT_ID: &str = "kafkarium-console";
+
 /// Whether a `client.id` is that of a command of this program, or of one of its loads.
 pub fn is_own_client_id(id: &str) -> bool {
     id == "kafkarium" || id.starts_with(OWN_CLIENT_PREFIX)

@@ -10,7 +10,7 @@ use super::command::{self, CommandRequestBody};
 use super::events::EventStreamStart;
 use super::guard::HttpAccessGuard;
 use super::metrics;
-use super::openapi::{OpenApiAuthModifier, StatusSchema};
+use super::openapi::OpenApiAuthModifier;
 use super::records;
 use super::request::{HttpError, HttpErrorBody, UrlQueryParams};
 use super::state::{HandlerResult, HttpApiState, SharedApiState};
@@ -25,6 +25,7 @@ use kafkarium_view::cluster_api::{
     BrokerReport, ClusterReportScope, GroupReport, PartitionReport, ReportItemSelection,
     TopicLedger, TopicReport,
 };
+use kafkarium_view::status::StatusReport;
 use kafkarium_view::{LedgerView, PipelineGraph};
 use serde::Serialize;
 use serde_json::Value;
@@ -51,7 +52,7 @@ async fn post_command(
 ///
 /// The `data` of the command `status`.
 #[utoipa::path(get, path = "/status", operation_id = "status",
-    responses((status = 200, description = "The state", body = StatusSchema)))]
+    responses((status = 200, description = "The state", body = StatusReport)))]
 async fn get_status(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
     reply_to_json(
         service.call_api(|api| api.execute(Command::Status(StatusOptions::default()))).await?,

@@ -13,14 +13,12 @@ use super::{
 };
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_tasks::console::RunningSqlQuery;
-use kafkarium_view::{SqlCell, SqlQueryState, SqlResult};
+use kafkarium_view::{CONSOLE_CLIENT_ID, SqlCell, SqlQueryState, SqlResult};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-/// Its name for brokers.
-const CLIENT_ID: &str = "kafkarium-console";
 /// The most rows of a result; a file can have more.
 pub const ROWS_MAX: usize = 1_000;
 /// A longer cell is cut, in characters.
@@ -59,7 +57,7 @@ impl RepeatingQuery {
         interval: Duration,
         event_source: EventRowsFn,
     ) -> Box<dyn RunningSqlQuery> {
-        let config = workload.connection_config(CLIENT_ID);
+        let config = workload.connection_config(CONSOLE_CLIENT_ID);
         let schemas = workload.schemas();
         let is_cancelled = Arc::new(AtomicBool::new(false));
         let monitor = Arc::new(SqlQueryProgressHandle::new(Arc::clone(&is_cancelled)));

@@ -7,9 +7,12 @@ use super::sentence::{
 };
 use super::{ShownFinding, emphasized_span, symptom_span};
 use crate::numbers::pluralize;
+use crate::screens::groups::headline as groups;
 use kafkarium_base::format::format_duration;
 use kafkarium_view::assessment::{Finding, FindingLevel};
-use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, GroupLagDiagnosis, Measured};
+use kafkarium_view::{
+    ClusterProblemDiagnosis, DiagnosisCause, GroupLagDiagnosis, Measured, StuckGroup,
+};
 
 /// A problem of a disk, a link or a client.
 pub(super) fn diagnosis_headline(
@@ -87,6 +90,20 @@ pub(super) fn cause_headline(
     new_headline(diagnosis.cause.label().to_uppercase(), [vec![first], medium, long])
 }
 
+/// A group that makes no progress, with the cause if more is known than that a member is stuck.
+pub(super) fn stuck_group_headline(stuck: &StuckGroup) -> StatusHeadline {
+    let mut headline = groups::stuck_group_headline(stuck);
+    if let Some(diagnosis) = &stuck.diagnosis
+        && diagnosis.cause != DiagnosisCause::StuckConsumer
+    {
+        let [short, medium, long] = &mut headline.variants;
+        let cause = plain_span(format!(" {}", diagnosis.summary));
+        *medium = [short.clone(), vec![cause.clone()]].concat();
+        *long = vec![waiting_span(&diagnosis.symptom), cause];
+    }
+    headline
+}
+
 pub(super) fn group_lag_headline(lagging: &GroupLagDiagnosis) -> StatusHeadline {
     let diagnosis = &lagging.diagnosis;
     let behind = match lagging.age_ms {
@@ -104,7 +121,7 @@ pub(super) fn group_lag_headline(lagging: &GroupLagDiagnosis) -> StatusHeadline 
 
     let chip = match diagnosis.cause {
         DiagnosisCause::NoLeader => "CANNOT READ",
-        DiagnosisCause::RecordsDeleted => "RETENTION",
+        DiagnosisCause::RecordsDeleted => "DELETED",
         _ => "LAG GROWS",
     };
     new_headline(chip, [short, medium, long])

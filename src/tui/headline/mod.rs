@@ -271,7 +271,7 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         Problem::GroupStuck(stuck) if stuck.is_unassigned => {
             sentences_headline("UNASSIGNED", shown)
         }
-        Problem::GroupStuck(stuck) => groups::stuck_group_headline(stuck),
+        Problem::GroupStuck(stuck) => diagnosis::stuck_group_headline(stuck),
         Problem::NoCoordinator(_) => sentences_headline("NO COORDINATOR", shown),
         Problem::CommitBeyondLogEnd(_) => sentences_headline("OFFSET AHEAD", shown),
         Problem::OpenTransaction(_) => sentences_headline("OPEN TRANSACTION", shown),

@@ -5,7 +5,7 @@ use super::sentence::{
     plain_span, strong_span,
 };
 use super::{ShownFinding, attached, diagnosis, symptom_span};
-use crate::numbers::{format_count, format_duration, pluralize};
+use crate::numbers::{format_duration, pluralize};
 use kafkarium_base::format::format_duration_range;
 use kafkarium_view::assessment::{Finding, Problem, Remedy, describe_root_cause, nodes_down_with};
 use kafkarium_view::{
@@ -264,7 +264,7 @@ fn awaiting_fencing_headline(
 pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> StatusHeadline {
     let fetches = if is_certain { "fetches" } else { "has to fetch" };
     let BrokerCatchUpView { broker, replicas, records, truncated, .. } = *one;
-    let behind = format_count(records);
+    let behind = pluralize(records, "record");
     let replicas = pluralize(u64::from(replicas), "replica");
 
     // Without a lag, only the change of the ISR is left. A paused simulation can stay there.
@@ -289,17 +289,15 @@ pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> St
         [
             vec![
                 strong_span(format!("Broker {broker} is back, ")),
-                plain_span(format!("with a lag of {behind} records.")),
+                plain_span(format!("with a lag of {behind}.")),
             ],
             vec![
                 strong_span(format!("Broker {broker} is back ")),
-                plain_span(format!(
-                    "and {fetches} what it missed: {behind} records in {replicas}."
-                )),
+                plain_span(format!("and {fetches} what it missed: {behind} in {replicas}.")),
             ],
             vec![
                 strong_span(format!("Broker {broker} is back. ")),
-                plain_span(format!("{fetches_clause}{behind} records in {replicas}.")),
+                plain_span(format!("{fetches_clause}{behind} in {replicas}.")),
             ],
         ],
     )

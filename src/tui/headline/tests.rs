@@ -5,7 +5,7 @@ use kafkarium_view::assessment::check_readiness;
 use kafkarium_view::{
     AttachedClusterStatus, BrokerCard, BrokerCatchUpView, BrokerId, BrokerState,
     ClusterProblemDiagnosis, CommitBeyondLogEnd, DiskRecordLossView, FaultSuspect,
-    GroupsWithoutCoordinator, HealthSummary, LongTransaction, LostRecords, OpenTransaction,
+    GroupsWithoutCoordinator, HealthSummary, LongTransaction, LongTransactionState, LostRecords,
     OutageSummary, PartitionCount, PartitionHealthCounts, PartitionName, PartitionSeverity,
     QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumRoleView,
     QuorumView, Rate, StaleLeader, StuckGroup, ThrottledClient, UnhealthyPartition,
@@ -133,6 +133,7 @@ fn diagnosis(
         summary: summary.into(),
         details: Vec::new(),
         since_ms: 0,
+        separates_isr: false,
     }
 }
 
@@ -140,10 +141,13 @@ fn diagnosis(
 fn client_cases() -> Vec<(&'static str, ClusterView)> {
     let partition = || PartitionName::new("payments", 2);
     let count = PartitionCount { user: 12, internal: 17 };
-    let open =
-        OpenTransaction { for_ms: 41_200, timeout_ms: 60_000, partitions: 3, is_ending: false };
-    let long_transaction =
-        Some(LongTransaction { id: "payments-1".into(), open, transaction_count: 1 });
+    let long_transaction = Some(LongTransaction {
+        id: Some("payments-1".into()),
+        blocked: Some((partition(), 120)),
+        for_ms: Some(41_200).into(),
+        state: LongTransactionState::Ongoing { timeout_ms: 60_000, partitions: 3 },
+        transaction_count: 1,
+    });
     let throttled =
         Some(ThrottledClient { client: "orders-app".into(), throttle_ms: 1_200, client_count: 3 });
     let groups = GroupsWithoutCoordinator {
@@ -336,6 +340,7 @@ fn stuck() -> StuckGroup {
         stalled_ms: 42_100,
         behind: 1_214,
         is_unassigned: false,
+        diagnosis: None,
     }
 }
 
@@ -440,7 +445,7 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         ("STALLED", with(HealthSummary { worst: stalled(), ..none() }, totals(0, 3, 0))),
         (
             "COMMITS NOTHING",
-            with(HealthSummary { stuck: Some(stuck()), ..none() }, totals(0, 0, 28)),
+            with(HealthSummary { stuck: vec![stuck()], ..none() }, totals(0, 0, 28)),
         ),
         ("REASSIGNING", with(none(), PartitionHealthCounts { moving: 1, ..totals(0, 0, 2) })),
         (
@@ -601,7 +606,7 @@ fn a_broker_whose_disk_is_full_is_not_offered_a_start() {
 fn a_dead_broker_comes_before_a_stuck_consumer() {
     let mut view = view([BrokerState::Running, BrokerState::Stopped, BrokerState::Running]);
     view.health.last_outage = outage(BrokerState::Stopped, 134_000, 3);
-    view.health.stuck = Some(stuck());
+    view.health.stuck = vec![stuck()];
 
     let headline = cluster_headline(&view);
     assert_eq!((broker_id_of(&headline.subject), headline.more_count), (2, 1));

@@ -170,7 +170,7 @@ fn a_group_without_a_member_is_named_and_then_its_deleted_records() {
     );
     sim.execute("config alter topic orders --set retention.ms=2000 --set segment.ms=1000");
     sim.advance(10_000);
-    assert_diagnosis(&mut sim, "RETENTION", "of its unread records");
+    assert_diagnosis(&mut sim, "DELETED", "of its unread records");
     sim.execute("consume orders --group billing --name ann");
     sim.advance(3_000);
     assert_diagnosis(&mut sim, "OUT OF RANGE", "ann got OFFSET_OUT_OF_RANGE");

@@ -113,6 +113,7 @@ impl SnapshotFeed {
                 persisted_end: end,
                 high_watermark: (end - 3).max(0),
                 last_stable_offset: end,
+                blocking_producer_id: None,
                 transactional_end: None,
                 size_bytes: end.unsigned_abs() * 100,
                 epochs: Vec::new(),

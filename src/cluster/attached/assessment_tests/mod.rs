@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 44] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 45] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -56,6 +56,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 44] = [
     8_700_212, // The event of a fencing arrives before its metadata.
     9_000_296, // A group is created on a replaced coordinator.
     9_100_093, // All nodes die just after a reassignment.
+    1_799_072_100, // A controller that resumes fences the only replica that runs.
 ];
 
 /// Seeds on which an attached console has made a false statement.

@@ -106,6 +106,7 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
             partitions: 1,
             stalled_ms: 54_000,
             behind: 1,
+            diagnosis: None,
         };
         output.findings.push(Problem::GroupStuck(stuck).into());
     }),

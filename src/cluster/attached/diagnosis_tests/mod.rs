@@ -4,6 +4,7 @@
 
 mod consoles;
 mod findings;
+mod lasting;
 mod silence;
 
 use consoles::{ConsoleAnswer, ObservedSimulation};

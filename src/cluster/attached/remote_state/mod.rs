@@ -727,6 +727,7 @@ impl PolledClusterState {
             persisted_end: log_end,
             high_watermark,
             last_stable_offset: high_watermark,
+            blocking_producer_id: None,
             transactional_end: None,
             size_bytes: log.size_bytes.unwrap_or(0),
             epochs: Vec::new(),

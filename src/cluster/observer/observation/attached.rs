@@ -165,6 +165,11 @@ impl Observer {
             || ClientReader::new(self).has_unconfirmed_commit_ahead()
     }
 
+    /// Whether a transaction has to be observed for longer before it is a finding.
+    pub fn has_unconfirmed_long_transaction(&self) -> bool {
+        ClientReader::new(self).has_unconfirmed_long_transaction()
+    }
+
     /// Every partition, in order.
     pub fn partition_ids(&self) -> Vec<PartitionId> {
         self.partitions.ids()

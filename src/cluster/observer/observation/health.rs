@@ -40,7 +40,7 @@ use std::sync::Arc;
 /// How long a loss that is over still counts as recent, in milliseconds.
 const RECENT_MS: u64 = 30_000;
 
-/// The most groups in a [`ClusterDiagnosisReport`].
+/// The most groups with one kind of problem that are reported.
 const REPORTED_GROUPS_MAX: usize = 20;
 
 /// A leader has learned that it is replaced within this time, unless it is cut off, in
@@ -104,7 +104,7 @@ impl<'a> HealthReader<'a> {
     pub(super) fn diagnosis_report(&self) -> ClusterDiagnosisReport {
         let awaiting_commit = self
             .groups
-            .without_commit_interval(self.time.at_ms)
+            .without_commit_interval()
             .filter(|(name, _)| {
                 !self.groups.has_last_known_lag(name, &self.clients.group_lookups())
             })
@@ -246,6 +246,18 @@ impl<'a> HealthReader<'a> {
         broker.outage_summary(self.setup.cluster.broker_session_timeout_ms, can_predict_fencing)
     }
 
+    /// Whether a broker is back and leads nothing, although it is a preferred replica in sync.
+    fn awaits_preferred_election(&self, outage: &OutageSummary) -> bool {
+        let broker = outage.broker;
+        let is_preferred = |partition: &ObservedPartition| {
+            partition.state.replicas.first() == Some(&broker)
+                && partition.state.isr.contains(&broker)
+        };
+        outage.back_at_ms.is_some()
+            && self.partitions.broker_partition_counts(broker).leaders == 0
+            && self.partitions.iter().any(is_preferred)
+    }
+
     /// The steps of the broker that failed last, or of an earlier one that is not repaired yet.
     fn failover_steps(&self) -> Option<FailoverSteps> {
         let brokers = self
@@ -287,8 +299,12 @@ impl<'a> HealthReader<'a> {
 
     /// The observations of the present, with the `lagging` groups that the caller has diagnosed.
     pub(super) fn health_summary(&self, lagging: Vec<GroupLagDiagnosis>) -> HealthSummary {
+        let last_outage = self.last_outage();
         HealthSummary {
-            last_outage: self.last_outage(),
+            awaits_preferred_election: last_outage
+                .as_ref()
+                .is_some_and(|outage| self.awaits_preferred_election(outage)),
+            last_outage,
             failover: self.failover_steps(),
             silent_brokers: self
                 .brokers
@@ -304,7 +320,7 @@ impl<'a> HealthReader<'a> {
             no_controller_since_ms: self.controller.missing_since_ms(),
             election: self.quorum.quorum_outage(),
             commit_stall: self.controller.commit_stall(self.is_attached),
-            stuck: self.groups.longest_stuck(self.time.at_ms, &self.clients.group_lookups()),
+            stuck: self.diagnoser.stuck_groups(REPORTED_GROUPS_MAX, &lagging),
             lost: self.lost_records(),
             disk: self.brokers.disk_losses().view(self.partitions, self.time.at_ms),
             diagnoses: self.diagnoser.all_diagnoses(),

@@ -322,6 +322,14 @@ impl BrokerIoAnomalyDetector {
             .any(|one| one.kind == DiskOrNetworkAnomalyKind::Silent)
     }
 
+    /// How long a link has delivered none of the messages that were sent over it, in milliseconds;
+    /// `None` unless it is silent.
+    pub(crate) fn silent_ms(&self, (from, to): Link, now_ms: u64) -> Option<u64> {
+        let anomaly = self.anomalies.get(&MonitoredDiskOrLink::Link(from, to))?;
+        let since_ms = self.links.get(&(from, to))?.undelivered_since_ms?;
+        (anomaly.kind == DiskOrNetworkAnomalyKind::Silent).then(|| now_ms.saturating_sub(since_ms))
+    }
+
     /// The last measurements of each running broker.
     pub(super) fn broker_metrics(&self) -> impl Iterator<Item = (BrokerId, &BrokerIoMetrics)> {
         self.reports.iter().map(|(id, report)| (*id, &report.metrics))

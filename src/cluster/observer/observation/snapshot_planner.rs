@@ -83,6 +83,9 @@ impl SnapshotPlanner {
 
         let in_view = partitions.ids_in_window(&self.last_request);
         let worst = partitions.unhealthy().take(ATTENTION_MAX);
+        // A short transaction must not seem to last until the next turn of its partition.
+        let blocked = partitions.blocked_by_transactions(0).map(|(partition, _)| partition.id);
+        let worst = worst.chain(blocked.take(ATTENTION_MAX));
         let in_detail = self.detail_range(partitions).map(|range| range.partition);
         Some(sorted_distinct(in_view.chain(worst).chain(in_turn).chain(in_detail)))
     }

@@ -61,6 +61,9 @@ pub struct ObservedClient {
     /// the follower.
     #[serde(default)]
     followers: BTreeMap<PartitionId, (i32, BrokerId)>,
+    /// Whether any of its connections has fetched with read_committed; `None` before a fetch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    is_read_committed: Option<bool>,
 }
 
 /// The traffic between a client and a topic.
@@ -195,8 +198,9 @@ impl ObservedClient {
     /// Adds the report of one of the client's connections: its traffic, its delays, and the
     /// followers that it reads from.
     fn apply_counts(&mut self, counts: &ConnectionTrafficReport, at_ms: u64) {
-        let ConnectionIdentity { software, group, .. } = &*counts.identity;
+        let ConnectionIdentity { software, group, is_read_committed, .. } = &*counts.identity;
         self.seen_ms = at_ms;
+        self.is_read_committed = self.is_read_committed.max(*is_read_committed);
         if !software.is_empty() {
             self.software = Arc::clone(software);
         }
@@ -491,6 +495,13 @@ impl ObservedClientTraffic {
             client.streams.get(&(topic, TopicTrafficDirection::Reads))?.marks[1]
         });
         marks.map(|(_, timestamp_ms)| timestamp_ms).min()
+    }
+
+    /// Whether all members of a group read beyond open transactions; `None` if none has fetched.
+    pub(crate) fn reads_uncommitted(&self, members: &[GroupMemberSnapshot]) -> Option<bool> {
+        let clients = members.iter().flat_map(|one| self.by_id_and_host(&one.client_id, &one.host));
+        let is_read_committed = clients.filter_map(|client| client.is_read_committed).max()?;
+        Some(!is_read_committed)
     }
 
     /// The metrics of the clients with a client id and host. They can report them over any of their

@@ -197,6 +197,7 @@ pub(crate) fn is_shared_client_id(client_id: &str) -> bool {
 /// ledger.
 pub(crate) fn is_observer_client(client_id: &str) -> bool {
     client_id == "kafkarium"
+        || client_id == kafkarium_view::CONSOLE_CLIENT_ID
         || (client_id.starts_with("kafkarium-") && client_id.ends_with("-reader"))
 }
 

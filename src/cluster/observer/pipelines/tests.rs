@@ -96,6 +96,7 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> Pipelin
                 host: Some(Ipv4Addr::LOCALHOST.into()),
                 group: Arc::from(client.group),
                 transactional_id: Arc::from(client.transactional_id),
+                is_read_committed: None,
             };
             ConnectionTrafficReport {
                 connection: ConnectionId(number as u64),

@@ -19,8 +19,8 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::assessment::{Finding, Problem};
 use kafkarium_view::{
     AttachedClusterDataKind, BrokerState, ClusterProblemDiagnosis, DiagnosisCause,
-    DiskRecordLossView, FaultSuspect, LostRecords, PartitionCount, PartitionName, UncleanElection,
-    VoterShortage,
+    DiskRecordLossView, FaultSuspect, LongTransaction, LostRecords, PartitionCount, PartitionName,
+    UncleanElection, VoterShortage,
 };
 
 /// A finding has the throttle times of this period, in milliseconds.
@@ -134,13 +134,7 @@ impl Judge<'_> {
             Problem::NoSpareVoter(shortage) => self.is_true_voter_shortage(shortage),
             Problem::NoCoordinator(groups) => self.lacked_coordinator(lately, &groups.group),
             Problem::CommitBeyondLogEnd(commit) => self.is_true_commit_beyond_log_end(commit),
-            Problem::OpenTransaction(long) => lately.any(|truth| {
-                let Some(open) = truth.transactions.get(&long.id) else { return false };
-                let now_ms = self.now().at_ms;
-                let true_age_ms = now_ms - open.since_ms;
-                let stamped_age_ms = now_ms.saturating_add_signed(-open.stamped_since_ms);
-                true_age_ms.max(stamped_age_ms) + TRANSACTION_PRECISION_MS >= long.open.for_ms
-            }),
+            Problem::OpenTransaction(long) => self.is_true_long_transaction(long),
             Problem::Throttled(throttled) => self.was_throttled(&throttled.client),
             Problem::Bottleneck { bottleneck, groups } => {
                 let share = bottleneck.waits.div_ceil(groups.len().max(1) as u64);
@@ -159,10 +153,11 @@ impl Judge<'_> {
             }
             Problem::Diagnosed(diagnosis) => self.is_true_diagnosis(diagnosis),
             Problem::GroupLag(lagging) => {
-                lagging.lag.value() > Some(0) && self.is_true_cause_of_lag(lagging)
+                lagging.lag.value() > Some(0)
+                    && self.is_true_cause_of_lag(&lagging.group, &lagging.diagnosis)
             }
             Problem::GroupStuck(stuck) => self.is_true_stuck_group(stuck),
-            Problem::CommitIntervalUnknown { group, records } => {
+            Problem::CommitIntervalUnknown { group, records, .. } => {
                 self.has_waiting_records(group, *records)
             }
             // No simulated cluster denies a request, so only the quorum can be out of reach.
@@ -176,6 +171,28 @@ impl Judge<'_> {
                 !is_hosted && *kind == AttachedClusterDataKind::Quorum && lately.any(is_hidden)
             }
         }
+    }
+
+    /// Whether the last stable offset has stayed where it is shown for that long. In an attached
+    /// console, the transaction has to be that old.
+    fn is_true_long_transaction(&self, long: &LongTransaction) -> bool {
+        let now_ms = self.now().at_ms;
+        let for_ms = long.for_ms.value().unwrap_or(0).saturating_sub(TRANSACTION_PRECISION_MS);
+
+        if let Some((name, offset)) = &long.blocked {
+            let is_blocked = |truth: &Truth| {
+                truth.may_be(name, |partition| partition.blocked_offset() == Some(*offset))
+            };
+            return self.lately().any(is_blocked)
+                && self.history.period(0, now_ms.saturating_sub(for_ms)).any(is_blocked);
+        }
+        self.lately().any(|truth| {
+            let open = long.id.as_ref().and_then(|id| truth.transactions.get(id));
+            open.is_some_and(|open| {
+                let stamped_age_ms = now_ms.saturating_add_signed(-open.stamped_since_ms);
+                (now_ms - open.since_ms).max(stamped_age_ms) >= for_ms
+            })
+        })
     }
 
     /// Whether a broker has throttled a client, and quotas were set in the period of the finding.

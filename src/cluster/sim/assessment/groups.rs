@@ -9,8 +9,8 @@ use super::truth::{GroupTruth, PartitionTruth, Truth};
 use kafkarium_engine::share::SHARE_TOPIC;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
-    CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow,
-    GroupState, Measured, PartitionName, STUCK_AFTER_MS, StuckGroup,
+    ClusterProblemDiagnosis, CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail,
+    GroupLagDiagnosis, GroupRow, GroupState, Measured, PartitionName, STUCK_AFTER_MS, StuckGroup,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -440,8 +440,11 @@ impl Judge<'_> {
         }
     }
 
-    pub(super) fn is_true_cause_of_lag(&self, lagging: &GroupLagDiagnosis) -> bool {
-        let GroupLagDiagnosis { group, diagnosis, .. } = lagging;
+    pub(super) fn is_true_cause_of_lag(
+        &self,
+        group: &str,
+        diagnosis: &ClusterProblemDiagnosis,
+    ) -> bool {
         let mut verdicts = diagnosis
             .suspects
             .iter()
@@ -458,10 +461,14 @@ impl Judge<'_> {
 
         match (suspect, cause) {
             (FaultSuspect::Quota { .. }, _) => lately.any(Truth::has_quotas),
-            (FaultSuspect::Transaction { .. }, _) => was(lately, &|truth, group| {
-                let mut leaders = group.positions.keys().flat_map(|id| truth.acting_leaders(*id));
-                leaders.any(|leader| leader.last_stable_offset < leader.high_watermark)
-            }),
+            (FaultSuspect::Transaction { .. }, _)
+            | (FaultSuspect::Partition { .. }, DiagnosisCause::OpenTransaction) => {
+                was(lately, &|truth, group| {
+                    let mut leaders =
+                        group.positions.keys().flat_map(|id| truth.acting_leaders(*id));
+                    leaders.any(|leader| leader.last_stable_offset < leader.high_watermark)
+                })
+            }
             (FaultSuspect::Partition { partition }, DiagnosisCause::HotPartition) => {
                 was(lately, &|truth, group| {
                     let lag = |id: &PartitionId| {
@@ -543,10 +550,17 @@ impl Judge<'_> {
         let is_read = self.lately().any(|truth| {
             truth.group_is(&stuck.name, |group| {
                 group.subscribed.contains(&id)
-                    && group.assigned.contains(&id) != stuck.is_unassigned
+                    && !(stuck.is_unassigned && group.assigned.contains(&id))
             })
         });
+
+        // That a consumer is stuck says no more than the finding itself.
+        let has_true_cause = stuck.diagnosis.as_ref().is_none_or(|one| {
+            one.cause == DiagnosisCause::StuckConsumer
+                || self.is_true_cause_of_lag(&stuck.name, one)
+        });
         is_read
+            && has_true_cause
             && self.had_no_commit(&stuck.name, id, stuck.stalled_ms)
             && self.has_waiting_records(&stuck.name, stuck.behind)
     }

@@ -221,11 +221,16 @@ impl Judge<'_> {
         }
 
         let says_open = has(findings, |problem| matches!(problem, Problem::OpenTransaction(_)));
-        for id in self.now().transactions.keys() {
-            self.require("missing open_transaction", id, says_open, |truth| {
-                let Some(open) = truth.transactions.get(id) else { return false };
-                let since_ms = open.since_ms.max(open.stamped_since_ms.max(0).unsigned_abs());
-                open.has_coordinator && truth.at_ms >= since_ms + LONG_TRANSACTION_MS
+        let history = self.history;
+        for name in self.now().partition_names() {
+            let blocked_offset = |truth: &Truth| truth.partition(&name).first()?.blocked_offset();
+            self.require("missing open_transaction", &name, says_open, |truth| {
+                let Some(offset) = blocked_offset(truth) else { return false };
+                truth.at_ms.checked_sub(LONG_TRANSACTION_MS).is_some_and(|from_ms| {
+                    history
+                        .period(from_ms, truth.at_ms)
+                        .all(|one| blocked_offset(one) == Some(offset))
+                })
             });
         }
 

@@ -137,7 +137,6 @@ pub(super) struct TransactionTruth {
     /// Its start by that stamp and the clock of the simulator. It differs from `since_ms` if a
     /// clock is skewed, which no console can know.
     pub(super) stamped_since_ms: i64,
-    pub(super) has_coordinator: bool,
 }
 
 /// What brokers have reported, and a process that ends before the next sample would take with it.
@@ -239,6 +238,12 @@ impl<'a> PartitionTruth<'a> {
         self.leader_state()
             .filter(|leader| leader.log_end > leader.high_watermark)
             .map(|leader| leader.high_watermark)
+    }
+
+    /// The last stable offset, if it is below the leader's high watermark.
+    pub(super) fn blocked_offset(self) -> Option<i64> {
+        let leader = self.leader_state()?;
+        Some(leader.last_stable_offset).filter(|offset| *offset < leader.high_watermark)
     }
 
     /// A new leader returns no high watermark to clients until it has reached the start of its
@@ -839,10 +844,7 @@ impl Truth {
         previous: Option<&Truth>,
     ) {
         let Some(previous) = previous else { return };
-        for (id, known) in &previous.transactions {
-            self.transactions
-                .insert(Arc::clone(id), TransactionTruth { has_coordinator: false, ..*known });
-        }
+        self.transactions.clone_from(&previous.transactions);
 
         for (node, broker) in running(world) {
             for one in broker.transaction_coordinators().snapshot() {
@@ -868,15 +870,9 @@ impl Truth {
                         if is_skewed { previous.at_ms } else { by_wall_clock.min(previous.at_ms) };
                     let since_ms = same.map_or(first_ms, |known| known.since_ms);
 
-                    let has_coordinator = self.is_observable(node);
                     self.transactions.insert(
                         one.id,
-                        TransactionTruth {
-                            since_ms,
-                            started_at_ms,
-                            stamped_since_ms,
-                            has_coordinator,
-                        },
+                        TransactionTruth { since_ms, started_at_ms, stamped_since_ms },
                     );
                 }
             }

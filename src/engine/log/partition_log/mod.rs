@@ -432,6 +432,11 @@ impl PartitionLog {
         }
     }
 
+    /// The producer whose open transaction begins at the last stable offset.
+    pub(crate) fn blocking_producer_id(&self, high_watermark: i64) -> Option<i64> {
+        self.producers.transactions.open_producer_at(self.last_stable_offset(high_watermark))
+    }
+
     /// An offset from which on the log has neither markers nor records of transactions.
     pub(crate) fn transactional_end(&self) -> i64 {
         self.transactional_end

@@ -6,10 +6,11 @@ use crate::BlockedMove;
 use crate::{
     AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, ClusterProblemDiagnosis,
     CommitBeyondLogEnd, CommitStall, DiagnosisCause, DiskRecordLossView, ExplanationSubject,
-    FaultSuspect, GroupLagDiagnosis, GroupsWithoutCoordinator, LongTransaction, LostRecords,
-    NodeName, ObservedInvariantViolation, OutageSummary, PartitionCount, PartitionName,
-    PipelineBottleneck, QuorumOutage, SilentBroker, StaleLeader, StuckGroup, ThrottledClient,
-    UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
+    FaultSuspect, GroupLagDiagnosis, GroupsWithoutCoordinator, LongTransaction,
+    LongTransactionState, LostRecords, NodeName, ObservedInvariantViolation, OutageSummary,
+    PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, SilentBroker, StaleLeader,
+    StuckGroup, ThrottledClient, UncleanElection, UnhealthyPartition, UnreadableRecords,
+    VoterShortage,
 };
 use serde::Serialize;
 use std::sync::Arc;
@@ -105,8 +106,9 @@ pub enum Problem {
     /// True while the group's committed offset in the named partition is greater than the log end
     /// offset of its leader.
     CommitBeyondLogEnd(CommitBeyondLogEnd),
-    /// True while the coordinator has the named transaction as ongoing, and it began at least
-    /// [`crate::LONG_TRANSACTION_MS`] ago.
+    /// True while the last stable offset of the named partition is below its high watermark, and
+    /// has not moved for [`crate::LONG_TRANSACTION_MS`]. In an attached cluster, the named
+    /// transaction began that long ago.
     OpenTransaction(LongTransaction),
     /// True if a broker has given the named client a throttle time within the last 15 s.
     Throttled(ThrottledClient),
@@ -123,6 +125,7 @@ pub enum Problem {
     CommitIntervalUnknown {
         group: Arc<str>,
         records: u64,
+        is_simulated: bool,
     },
     /// Data that a healthy state needs as evidence is missing.
     NotObserved(AttachedClusterDataKind),
@@ -163,8 +166,10 @@ impl From<Problem> for Finding {
             awaited_brokers: Vec::new(),
         };
 
+        // That a group is stuck is measured, whatever is known of the cause.
         let is_certain = finding.level() != FindingLevel::Unknown
-            && finding.any_diagnosis().is_none_or(|one| one.is_certain);
+            && (matches!(finding.problem, Problem::GroupStuck(_))
+                || finding.any_diagnosis().is_none_or(|one| one.is_certain));
         Finding { is_certain, ..finding }
     }
 }
@@ -179,6 +184,7 @@ impl Finding {
         match &self.problem {
             Problem::Diagnosed(diagnosis)
             | Problem::GroupLag(GroupLagDiagnosis { diagnosis, .. }) => Some(diagnosis),
+            Problem::GroupStuck(stuck) => stuck.diagnosis.as_ref(),
             _ => self.diagnosis.as_ref(),
         }
     }
@@ -302,7 +308,11 @@ impl Finding {
             Problem::UnreadableRecords(unreadable) => {
                 ExplanationSubject::Partition(unreadable.partition.clone())
             }
-            Problem::OpenTransaction(long) => ExplanationSubject::Transaction(Arc::clone(&long.id)),
+            Problem::OpenTransaction(LongTransaction {
+                id: Some(id),
+                state: LongTransactionState::Ongoing { .. },
+                ..
+            }) => ExplanationSubject::Transaction(Arc::clone(id)),
             Problem::Bottleneck { bottleneck, .. } => {
                 ExplanationSubject::Application(Arc::clone(&bottleneck.application))
             }

@@ -5,7 +5,7 @@
 
 use super::sentences::{format_nodes, start_sentence};
 use super::{Finding, FindingLevel, Problem, Remedy};
-use crate::{DiagnosisCause as Cause, NodeName};
+use crate::{DiagnosisCause as Cause, NodeName, StuckGroup};
 use kafkarium_base::format::capitalize;
 
 /// A problem with its root cause, and the lesser effects of that cause.
@@ -113,6 +113,7 @@ fn is_same_problem(one: &Finding, other: &Finding) -> bool {
         return one.is_dedicated_controller == other.is_dedicated_controller;
     }
 
+    let cause = one.any_diagnosis().map(|diagnosis| diagnosis.cause);
     match (&one.problem, &other.problem) {
         _ if std::ptr::eq(one, other) => true,
         (Problem::NoLeader { .. }, Problem::NoLeader { .. }) => true,
@@ -130,11 +131,11 @@ fn is_same_problem(one: &Finding, other: &Finding) -> bool {
         (Problem::GroupLag(lagging), Problem::Bottleneck { groups, .. }) => {
             groups.contains(&lagging.group)
         }
-        (Problem::GroupLag(lagging), Problem::Throttled(_)) => {
-            lagging.diagnosis.cause == Cause::Quota
+        (Problem::GroupLag(_) | Problem::GroupStuck(_), Problem::Throttled(_)) => {
+            cause == Some(Cause::Quota)
         }
-        (Problem::GroupLag(lagging), Problem::OpenTransaction(_)) => {
-            lagging.diagnosis.cause == Cause::OpenTransaction
+        (Problem::GroupLag(_) | Problem::GroupStuck(_), Problem::OpenTransaction(_)) => {
+            cause == Some(Cause::OpenTransaction)
         }
         (Problem::RecordsLost(lost), Problem::UncleanElection(election)) => {
             lost.name == election.name
@@ -164,7 +165,10 @@ impl<'a> FindingGroup<'a> {
         // The second sentence of a diagnosis is its cause, and that of a missing controller says
         // how many voters run.
         let length = |finding: &Finding| match finding.problem {
-            Problem::Diagnosed(_) | Problem::GroupLag(_) | Problem::NoController { .. } => 2,
+            Problem::Diagnosed(_)
+            | Problem::GroupLag(_)
+            | Problem::GroupStuck(StuckGroup { diagnosis: Some(_), .. })
+            | Problem::NoController { .. } => 2,
             _ => 1,
         };
         self.collect_sentences(length).join(" ")

@@ -168,8 +168,9 @@ fn client_problems(view: &ClusterView) -> Vec<Finding> {
     problems.extend(health.commits_beyond_log_end.iter().cloned().map(Problem::CommitBeyondLogEnd));
     problems.extend(health.long_transaction.clone().map(Problem::OpenTransaction));
     problems.extend(health.throttled.clone().map(Problem::Throttled));
+    let is_simulated = view.host.can.step;
     for (group, records) in health.awaiting_commit.iter().cloned() {
-        problems.push(Problem::CommitIntervalUnknown { group, records });
+        problems.push(Problem::CommitIntervalUnknown { group, records, is_simulated });
     }
 
     let mut found: Vec<Finding> = problems.into_iter().map(Finding::from).collect();
@@ -182,15 +183,16 @@ fn selected_group(view: &ClusterView) -> Option<&GroupDetail> {
     view.groups.as_ref()?.detail.as_deref()
 }
 
-/// The group that has made no progress for longest, and the selected group if it makes none either.
+/// The groups that make no progress, with the selected one. The diagnosis of a lag says more, so it
+/// replaces this finding.
 fn stuck_groups(view: &ClusterView) -> Vec<StuckGroup> {
+    let health = &view.health;
+    let is_listed = |selected: &StuckGroup| {
+        health.stuck.iter().any(|stuck| stuck.name == selected.name)
+            || health.lagging.iter().any(|lagging| lagging.group == selected.name)
+    };
     let selected = selected_group(view).and_then(|group| group.stuck_summary(view.at_ms));
-    let mut stuck: Vec<StuckGroup> = view.health.stuck.iter().cloned().chain(selected).collect();
-    stuck.dedup_by(|one, other| one.name == other.name);
-
-    // The diagnosis of a lag says more.
-    stuck.retain(|group| view.health.lagging.iter().all(|lagging| lagging.group != group.name));
-    stuck
+    health.stuck.iter().cloned().chain(selected.filter(|one| !is_listed(one))).collect()
 }
 
 /// The groups without a coordinator. It names the selected group if that is one of them.
@@ -405,7 +407,10 @@ fn leaderless(
         // eligible.
         let may_need_others = no_controller.is_some()
             && !down_among(view, &partition.candidates.ineligible).is_empty();
-        let is_certain = is_certain && !may_need_others && !view.health.has_uncommitted_elections;
+        let is_certain = is_certain
+            && !may_need_others
+            && !view.health.has_uncommitted_elections
+            && !(no_controller.is_some() && may_lose_running_replica(view, partition));
 
         let problem = Problem::NoLeader {
             partition: partition.clone(),
@@ -421,6 +426,17 @@ fn leaderless(
         let cause = no_controller.cloned().map(Box::new);
         Finding { problem, is_certain, diagnosis: None, cause, remedy, awaited_brokers }
     })
+}
+
+/// Whether a controller that resumes may leave only replicas that are down in the ISR. All sessions
+/// have expired by then, and old heartbeats of those brokers can reach it first.
+fn may_lose_running_replica(view: &ClusterView, partition: &UnhealthyPartition) -> bool {
+    let eligible = &partition.candidates.eligible;
+    let is_suspended_voter = |card: &BrokerCard| {
+        card.state == BrokerState::Suspended && card.quorum != QuorumRoleView::Observer
+    };
+    view.nodes().any(is_suspended_voter)
+        && (1..eligible.len()).contains(&down_among(view, eligible).len())
 }
 
 /// What gives a partition a leader, and whether that is certain.

@@ -14,7 +14,11 @@ pub fn check_readiness(findings: &[Finding]) -> Result<(), String> {
     };
 
     let root = root_cause(obstacle, findings).map(|root| describe_root_cause(root, findings));
-    let sentences: Vec<String> = [obstacle.symptom()].into_iter().chain(root).collect();
+    let link = match &obstacle.problem {
+        Problem::Diagnosed(diagnosis) if diagnosis.separates_isr => Some(diagnosis.summary.clone()),
+        _ => None,
+    };
+    let sentences: Vec<String> = [obstacle.symptom()].into_iter().chain(root.or(link)).collect();
     Err(sentences.join(" "))
 }
 
@@ -39,6 +43,7 @@ fn prevents_writes(finding: &Finding, findings: &[Finding]) -> bool {
             (Cause::NotEnoughReplicas, Some(FaultSuspect::Partition { partition })) => {
                 !partition.is_internal()
             }
+            (Cause::LinkDown, _) => diagnosis.separates_isr,
             (cause, _) => matches!(cause, Cause::Paused | Cause::DiskFull | Cause::ClientLinkDown),
         },
         _ => false,

@@ -8,7 +8,7 @@ use crate::{
     PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup,
     UncleanElection, UnhealthyPartition, VoterShortage,
 };
-use crate::{BlockedMove, MoveObstacle};
+use crate::{BlockedMove, LongTransaction, LongTransactionState, MoveObstacle};
 use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
@@ -77,6 +77,72 @@ fn partitions_with_verb(
 
 fn ids_of(nodes: &[NodeName]) -> Vec<BrokerId> {
     nodes.iter().map(|node| node.id).collect()
+}
+
+impl StuckGroup {
+    /// The problem in one sentence.
+    pub fn symptom(&self) -> String {
+        let StuckGroup { name, partition, .. } = self;
+        let count = PartitionCount { user: self.partitions as u32, internal: 0 };
+        let place = format_partitions(partition, count);
+        if self.is_unassigned {
+            return format!("No member of {name} reads {place}.");
+        }
+        format!("{name} has committed nothing in {place} for {}.", format_seconds(self.stalled_ms))
+    }
+}
+
+fn transaction_symptom(long: &LongTransaction) -> String {
+    let time = long.for_ms.describe(format_seconds);
+    match (&long.id, &long.blocked) {
+        (Some(id), Some((name, _))) => format!("Transaction {id} has blocked {name} for {time}."),
+        (None, Some((name, _))) => format!("A transaction has blocked {name} for {time}."),
+        (Some(id), None) if long.transaction_count <= 1 => {
+            format!("{id} has had a transaction open for {time}.")
+        }
+        (_, None) => {
+            format!("{} transactions have been open for up to {time}.", long.transaction_count)
+        }
+    }
+}
+
+/// The effect of a long transaction, and what ends it.
+fn transaction_reasons(long: &LongTransaction) -> Vec<String> {
+    let mut reasons = vec!["Consumers with read_committed wait.".to_owned()];
+    match long.state {
+        LongTransactionState::Ongoing { timeout_ms, partitions } => {
+            let subject = match (&long.id, &long.blocked) {
+                (Some(id), None) if long.transaction_count > 1 => format!("The oldest, of {id},"),
+                _ => "It".to_owned(),
+            };
+            // It can have begun long before it blocked the partition.
+            let bound = if long.blocked.is_some() { "within" } else { "in" };
+            let timeout = match timeout_ms.saturating_sub(long.for_ms.value().unwrap_or(0)) {
+                0 => "has exceeded its timeout".to_owned(),
+                left_ms => {
+                    format!("times out {bound} {}", format_seconds(left_ms.next_multiple_of(1_000)))
+                }
+            };
+            let partitions = format_counted_noun(partitions, "partition");
+            reasons.push(format!("{subject} spans {partitions}, and {timeout}."));
+        }
+        LongTransactionState::Ending => {
+            reasons
+                .push("Its result is decided, but its marker is not committed there.".to_owned());
+        }
+        LongTransactionState::Hanging => {
+            reasons.push("No coordinator has it as open, so it never times out.".to_owned());
+            reasons.extend(long.blocked.iter().map(|(name, offset)| {
+                format!("`transaction abort --partition {name} --start-offset {offset}` ends it.")
+            }));
+        }
+        LongTransactionState::Unknown => reasons.push("No coordinator reports it.".to_owned()),
+    }
+
+    if long.blocked.is_some() && long.transaction_count > 1 {
+        reasons.push(format!("It is the oldest of {} such transactions.", long.transaction_count));
+    }
+    reasons
 }
 
 impl Finding {
@@ -215,23 +281,7 @@ impl Finding {
 
             Problem::Diagnosed(diagnosis) => diagnosis.symptom.clone(),
             Problem::GroupLag(lagging) => lagging.diagnosis.symptom.clone(),
-            Problem::GroupStuck(stuck) if stuck.is_unassigned => {
-                let count = PartitionCount { user: stuck.partitions as u32, internal: 0 };
-                format!(
-                    "No member of {} reads {}.",
-                    stuck.name,
-                    format_partitions(&stuck.partition, count)
-                )
-            }
-            Problem::GroupStuck(stuck) => format!(
-                "{} has committed nothing in {} for {}.",
-                stuck.name,
-                format_partitions(
-                    &stuck.partition,
-                    PartitionCount { user: stuck.partitions as u32, internal: 0 }
-                ),
-                format_seconds(stuck.stalled_ms)
-            ),
+            Problem::GroupStuck(stuck) => stuck.symptom(),
             Problem::NoCoordinator(groups) => {
                 // An attached console may not have found the new one yet.
                 let coordinator =
@@ -258,17 +308,7 @@ impl Finding {
                 )
             }
 
-            Problem::OpenTransaction(long) => match long.transaction_count {
-                0 | 1 => format!(
-                    "{} has had a transaction open for {}.",
-                    long.id,
-                    format_seconds(long.open.for_ms)
-                ),
-                count => format!(
-                    "{count} transactions have been open for up to {}.",
-                    format_seconds(long.open.for_ms)
-                ),
-            },
+            Problem::OpenTransaction(long) => transaction_symptom(long),
             Problem::Throttled(throttled) => match throttled.client_count {
                 0 | 1 => format!("A quota slows {}.", throttled.client),
                 count => {
@@ -292,7 +332,7 @@ impl Finding {
                     if self.is_certain { "are up and connected" } else { "are known to be up" };
                 format!("Only {} of {voters} voters {state}.", voters - missing.len())
             }
-            Problem::CommitIntervalUnknown { group, records } => {
+            Problem::CommitIntervalUnknown { group, records, .. } => {
                 format!("{group} has not committed {} yet.", format_records(*records, "record"))
             }
             Problem::NotObserved(AttachedClusterDataKind::Quorum) => {
@@ -400,22 +440,7 @@ impl Finding {
                 ];
             }
 
-            Problem::OpenTransaction(long) => {
-                let partitions = format_counted_noun(long.open.partitions, "partition");
-                let timeout = match long.open.timeout_ms.saturating_sub(long.open.for_ms) {
-                    0 => "has exceeded its timeout".to_owned(),
-                    left_ms => format!("times out in {}", format_seconds(left_ms)),
-                };
-                let subject = if long.transaction_count > 1 {
-                    format!("The oldest, of {},", long.id)
-                } else {
-                    "It".to_owned()
-                };
-                return vec![
-                    "Consumers with read_committed wait.".to_owned(),
-                    format!("{subject} spans {partitions}, and {timeout}."),
-                ];
-            }
+            Problem::OpenTransaction(long) => return transaction_reasons(long),
             Problem::Throttled(throttled) => {
                 let subject = if throttled.client_count > 1 { "them" } else { "it" };
                 format!(
@@ -437,9 +462,10 @@ impl Finding {
             }
 
             Problem::NoSpareVoter(_) => "If one more fails, there is no controller.".to_owned(),
-            Problem::CommitIntervalUnknown { .. } => "Its commit interval is not known yet: \
-                                                      `status --why --for 2m` observes it."
-                .to_owned(),
+            Problem::CommitIntervalUnknown { is_simulated, .. } => {
+                let command = if *is_simulated { "run 2m" } else { "status --why --for 2m" };
+                format!("Its commit interval is not known yet: `{command}` observes it.")
+            }
             _ => return Vec::new(),
         };
         vec![reason]

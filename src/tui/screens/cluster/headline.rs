@@ -9,7 +9,8 @@ use kafkarium_view::{BrokerId, BrokerState, ClusterView, ExplanationSubject};
 /// The rate of an attached cluster is known after this time, in milliseconds.
 const MEASURED_MS: u64 = 12_000;
 
-/// The broker that has just returned and leads nothing yet, while others lead.
+/// The broker that has just returned and leads nothing yet, if a preferred election would change
+/// that.
 pub(super) fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
     let back = view
         .health
@@ -17,7 +18,7 @@ pub(super) fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<B
         .as_ref()
         .filter(|outage| outage.back_at_ms.is_some() && outage.elected > 0)?;
     let card = view.nodes().find(|card| card.id == back.broker)?;
-    (card.leaders == 0 && card.state == BrokerState::Running).then_some(card.id)
+    (view.health.awaits_preferred_election && card.state == BrokerState::Running).then_some(card.id)
 }
 
 /// Nothing is wrong.

@@ -709,9 +709,12 @@ impl ConsoleBackend for FakeCluster {
         };
         let oldest = view.groups.as_ref().and_then(|groups| groups.transactions.first());
         view.health.long_transaction = oldest.and_then(|row| {
+            let kafkarium_view::OpenTransaction { for_ms, timeout_ms, partitions, .. } = row.open?;
             Some(kafkarium_view::LongTransaction {
-                id: Arc::clone(&row.id),
-                open: row.open?,
+                id: Some(Arc::clone(&row.id)),
+                blocked: None,
+                for_ms: Some(for_ms).into(),
+                state: kafkarium_view::LongTransactionState::Ongoing { timeout_ms, partitions },
                 transaction_count: 1,
             })
         });

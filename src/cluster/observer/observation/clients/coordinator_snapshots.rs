@@ -11,7 +11,8 @@ use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePar
 use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    LONG_TRANSACTION_MS, LongTransaction, OpenTransaction, PartitionName, TransactionRow,
+    LONG_TRANSACTION_MS, LongTransaction, LongTransactionState, OpenTransaction, PartitionName,
+    TransactionRow,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -61,6 +62,21 @@ impl ObservedTransactionalId {
             return None;
         }
         u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).ok()
+    }
+
+    fn ongoing_state(&self) -> LongTransactionState {
+        LongTransactionState::Ongoing { timeout_ms: self.timeout_ms, partitions: self.partitions }
+    }
+
+    /// The state of its transaction in a partition that has records of it without a marker.
+    pub(crate) fn state_in(&self, name: &PartitionName) -> LongTransactionState {
+        if self.is_ending {
+            LongTransactionState::Ending
+        } else if self.open_in.contains(&(Arc::clone(&name.topic), name.partition)) {
+            self.ongoing_state()
+        } else {
+            LongTransactionState::Hanging
+        }
     }
 
     fn to_transaction_row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
@@ -243,7 +259,7 @@ impl CoordinatorSnapshots {
         up.flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)))
     }
 
-    /// The oldest of the transactions that have been open for long.
+    /// The oldest of the transactions that have been open for long by their coordinators' clocks.
     pub(crate) fn long_transaction(
         &self,
         liveness: &LivenessByBroker,
@@ -252,11 +268,16 @@ impl CoordinatorSnapshots {
         let is_long = |one: &ObservedTransactionalId| {
             one.is_open && !one.is_ending && one.open_ms(wall_ms) >= Some(LONG_TRANSACTION_MS)
         };
-        let long = || self.transactions_with_coordinator(liveness).filter(|(_, one)| is_long(one));
+        let long = || self.transactions(liveness).filter(|one| is_long(one));
 
-        let (coordinator, oldest) = long().min_by_key(|(_, one)| one.started_at_ms)?;
-        let row = oldest.to_transaction_row(coordinator, wall_ms);
-        Some(LongTransaction { id: row.id, open: row.open?, transaction_count: long().count() })
+        let oldest = long().min_by_key(|one| one.started_at_ms)?;
+        Some(LongTransaction {
+            id: Some(Arc::clone(&oldest.id)),
+            blocked: None,
+            for_ms: oldest.open_ms(wall_ms).into(),
+            state: oldest.ongoing_state(),
+            transaction_count: long().count(),
+        })
     }
 
     /// A transactional id and its transaction.

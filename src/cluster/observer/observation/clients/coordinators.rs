@@ -139,6 +139,7 @@ impl ObservedCoordinators {
         for group in &snapshot.groups {
             let uncommitted = self.groups.find_uncommitted(&group.group, partitions, traffic);
             self.groups.set_uncommitted(&group.group, &uncommitted);
+            self.groups.observe_isolation(&group.group, traffic);
         }
     }
 }
@@ -175,6 +176,17 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
     fn transactional_end(&self, topic: &str, partition: i32) -> Option<i64> {
         let partition = self.partitions.by_name(topic, partition)?;
         partition.replica_report(partition.state.leader?)?.transactional_end
+    }
+
+    fn open_transaction_offset(&self, topic: &str, partition: i32) -> Option<i64> {
+        self.partitions.by_name(topic, partition)?.open_transaction_offset
+    }
+
+    fn led_since_ms(&self, topic: &str, partition: i32) -> Option<u64> {
+        let partition = self.partitions.by_name(topic, partition)?;
+        // A leader that resumes keeps its epoch, but the severity of its partitions changes.
+        let since_ms = partition.leader_since_ms.max(partition.severity_since_ms);
+        partition.has_current_high_watermark().then_some(since_ms)
     }
 
     fn coordinator(&self, partition: i32) -> Option<BrokerId> {

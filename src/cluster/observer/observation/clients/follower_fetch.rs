@@ -44,7 +44,7 @@ impl ClientReader<'_> {
     }
 
     /// Adds the followers that members read from to the partitions of a group.
-    pub(super) fn fill_read_replicas(&self, group: &mut GroupDetail) {
+    pub(crate) fn fill_read_replicas(&self, group: &mut GroupDetail) {
         let clients = |member: &GroupMember| {
             self.traffic.by_id_and_host(&member.client, &member.host).collect()
         };

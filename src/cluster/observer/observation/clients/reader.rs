@@ -24,6 +24,7 @@ use std::sync::Arc;
 /// Combines groups and clients with the partitions that they use.
 pub(crate) struct ClientReader<'a> {
     pub(super) time: ClusterTime,
+    pub(super) is_attached: bool,
     pub(super) liveness: &'a LivenessByBroker,
     pub(super) image: &'a MetadataImage,
     pub(super) partitions: &'a ObservedPartitions,
@@ -37,6 +38,7 @@ impl<'a> ClientReader<'a> {
     pub(crate) fn new(observer: &'a Observer) -> ClientReader<'a> {
         ClientReader {
             time: observer.timeline.time(),
+            is_attached: observer.host.is_attached(),
             liveness: observer.brokers.liveness(),
             image: observer.metadata.image(),
             partitions: &observer.partitions,

@@ -253,7 +253,13 @@ impl Diagnoser<'_> {
             }
         }
 
-        found.extend(links.iter().map(|(cause, links)| diagnose_links(*cause, links)));
+        let splits_isr = |link: &FaultyLink<'_>| {
+            self.partitions.iter().any(|partition| partition.is_user_isr_split(link.from, link.to))
+        };
+        for (cause, links) in links {
+            let separates_isr = cause == DiagnosisCause::LinkDown && links.iter().any(splits_isr);
+            found.push(ClusterProblemDiagnosis { separates_isr, ..diagnose_links(cause, &links) });
+        }
         found
     }
 

@@ -1,4 +1,4 @@
-//! Diagnoses why a group falls behind.
+//! Diagnoses why a group falls behind, or makes no progress.
 //!
 //! Invariants: the consumer's own work is invisible, so it is the cause only if no other one fits.
 //! All numbers come from the group's lag history, as do those of the Groups and Pipelines screens.
@@ -9,12 +9,13 @@ use super::super::groups::{
 };
 use super::Diagnoser;
 use super::certain_diagnosis;
-use kafkarium_base::format::{format_duration, format_thousands};
+use kafkarium_base::format::{format_duration, format_thousands, inflect};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail,
-    GroupLagDiagnosis, GroupLagTrend, GroupState, GroupSummaries, GroupSummaryOrder,
-    GroupsScreenData, Measured, STUCK_AFTER_MS, shorten_member_ids,
+    GroupLagDiagnosis, GroupLagTrend, GroupPartitionView, GroupState, GroupSummaries,
+    GroupSummaryOrder, GroupsScreenData, Measured, PartitionName, STUCK_AFTER_MS, StuckGroup,
+    shorten_member_ids,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -52,18 +53,22 @@ struct LaggingGroup {
     partitions: Vec<PartitionLagTrend>,
     /// How many of the first ones fall behind.
     behind_count: usize,
+    /// The names of those, and of the stalled partitions without a commit, which have no trend.
+    behind: Vec<PartitionName>,
 }
 
 impl LaggingGroup {
+    fn partition(&self, name: &PartitionName) -> Option<&GroupPartitionView> {
+        find_partition(&self.detail, name)
+    }
+
     fn partitions_falling_behind(&self) -> &[PartitionLagTrend] {
         &self.partitions[..self.behind_count]
     }
 
     /// The clients that read the partitions that fall behind, or the group if they are not known.
     fn suspect_consumers(&self) -> Vec<FaultSuspect> {
-        let reads = |owns: &[_]| {
-            self.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name))
-        };
+        let reads = |owns: &[_]| self.behind.iter().any(|name| owns.contains(name));
         let members = self
             .detail
             .members
@@ -79,8 +84,21 @@ impl LaggingGroup {
     }
 }
 
+fn find_partition<'a>(
+    group: &'a GroupDetail,
+    name: &PartitionName,
+) -> Option<&'a GroupPartitionView> {
+    let index = group.partitions.binary_search_by(|one| one.name.cmp(name)).ok()?;
+    Some(&group.partitions[index])
+}
+
 fn format_number(value: u64) -> String {
     format_thousands(i64::try_from(value).unwrap_or(i64::MAX))
+}
+
+/// `1,204 records`.
+fn format_records(count: u64) -> String {
+    format!("{} {}", format_number(count), inflect("record", count == 1))
 }
 
 impl Diagnoser<'_> {
@@ -108,6 +126,47 @@ impl Diagnoser<'_> {
         let has_leaderless = self.partitions.health_counts().no_leader > 0;
         let names = self.groups.lagging_group_names(limit, has_leaderless, self.time.at_ms);
         names.iter().filter_map(|name| self.diagnose_lag(name)).collect()
+    }
+
+    /// At most `limit` groups that make no progress and are not `lagging`, the longest wait first.
+    pub(in crate::observation) fn stuck_groups(
+        &self,
+        limit: usize,
+        lagging: &[GroupLagDiagnosis],
+    ) -> Vec<StuckGroup> {
+        let lookups = self.clients.group_lookups();
+        let is_lagging = |stuck: &StuckGroup| lagging.iter().any(|one| one.group == stuck.name);
+        let stuck = self.groups.stuck_groups(&lookups).filter(|stuck| !is_lagging(stuck));
+
+        let mut stuck = Vec::from_iter(stuck.take(limit));
+        stuck.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
+        for one in &mut stuck {
+            one.diagnosis = self.diagnose_stuck_group(one);
+        }
+        stuck
+    }
+
+    /// Why a group commits nothing; `None` for partitions without a member.
+    pub(in crate::observation) fn diagnose_stuck_group(
+        &self,
+        stuck: &StuckGroup,
+    ) -> Option<ClusterProblemDiagnosis> {
+        if stuck.is_unassigned {
+            return None;
+        }
+        let group = self.lagging_group(&stuck.name, |_, partition| partition.stalled_ms > 0)?;
+
+        let diagnosis = self.diagnose_consumers(&group, || {
+            let suspects = group.suspect_consumers();
+            let subject = match &suspects[..] {
+                [FaultSuspect::Client { client }] => format!("Its member {client}"),
+                _ => "A member".to_owned(),
+            };
+            let summary = format!("{subject} is slow, stuck, or gets no records.");
+            LagCause { cause: DiagnosisCause::StuckConsumer, suspects, summary }
+        });
+        let since_ms = self.time.at_ms;
+        Some(ClusterProblemDiagnosis { symptom: stuck.symptom(), since_ms, ..diagnosis })
     }
 
     /// The first `count` groups of an order, some with the cause of a growing lag. `known` has
@@ -186,7 +245,7 @@ impl Diagnoser<'_> {
             return None;
         }
 
-        let group = self.lagging_group(name)?;
+        let group = self.lagging_group(name, |trend, _| trend.is_behind())?;
         let lag: u64 = group.partitions.iter().map(|trend| trend.lag).sum();
         let age_ms = self.groups.oldest_record_age(name, self.time.at_ms);
         let age_ms = if age_ms.value() >= Some(1_000) { age_ms } else { Measured::Unknown };
@@ -197,7 +256,7 @@ impl Diagnoser<'_> {
             None => return None,
         };
 
-        let records = format_number(lag);
+        let records = format_records(lag);
         // Nothing is written to a partition without a leader.
         let grows = if is_growing && diagnosis.cause != DiagnosisCause::NoLeader {
             ", and its lag grows"
@@ -207,12 +266,12 @@ impl Diagnoser<'_> {
         let is_last_known = self.groups.has_last_known_lag(name, &self.clients.group_lookups());
         diagnosis.symptom = match age_ms {
             _ if is_last_known => {
-                format!("{name} is {records} records behind by the last known offsets{grows}.")
+                format!("{name} is {records} behind by the last known offsets{grows}.")
             }
-            Measured::Unknown => format!("{name} is {records} records behind{grows}."),
+            Measured::Unknown => format!("{name} is {records} behind{grows}."),
             _ => {
                 let age = age_ms.describe(|ms| format_duration(ms / 1_000 * 1_000));
-                format!("{name} is {age} behind ({records} records){grows}.")
+                format!("{name} is {age} behind ({records}){grows}.")
             }
         };
         diagnosis.since_ms = self.time.at_ms;
@@ -234,19 +293,30 @@ impl Diagnoser<'_> {
         })
     }
 
-    fn lagging_group(&self, name: &str) -> Option<LaggingGroup> {
-        let detail = self.groups.detail(name, &self.clients.group_lookups())?;
+    fn lagging_group(
+        &self,
+        name: &str,
+        is_behind: impl Fn(&PartitionLagTrend, &GroupPartitionView) -> bool,
+    ) -> Option<LaggingGroup> {
+        let mut detail = self.groups.detail(name, &self.clients.group_lookups())?;
+        self.clients.fill_read_replicas(&mut detail);
+        let is_behind = |trend: &PartitionLagTrend| {
+            find_partition(&detail, &trend.name)
+                .map_or_else(|| trend.is_behind(), |partition| is_behind(trend, partition))
+        };
+
         let mut partitions = self.groups.lag_trends(name);
-        partitions.sort_by_key(|trend| (!trend.is_behind(), std::cmp::Reverse(trend.lag)));
+        partitions.sort_by_cached_key(|trend| (!is_behind(trend), std::cmp::Reverse(trend.lag)));
+        let uncommitted = Vec::from_iter(
+            detail.partitions.iter().filter(|one| one.stalled_ms > 0 && one.committed.is_none()),
+        );
 
         // If none is behind by the commit interval, the one with the largest lag counts.
-        let behind_count = partitions
-            .iter()
-            .filter(|trend| trend.is_behind())
-            .count()
-            .max(1)
-            .min(partitions.len());
-        Some(LaggingGroup { detail, partitions, behind_count })
+        let behind_count = partitions.iter().filter(|trend| is_behind(trend)).count();
+        let behind_count = behind_count.max(1).min(partitions.len());
+        let with_trend = partitions[..behind_count].iter().map(|trend| &trend.name);
+        let behind = with_trend.chain(uncommitted.iter().map(|one| &one.name)).cloned().collect();
+        Some(LaggingGroup { detail, partitions, behind_count, behind })
     }
 
     fn diagnose_deleted_records(
@@ -256,8 +326,9 @@ impl Diagnoser<'_> {
         is_growing: bool,
     ) -> ClusterProblemDiagnosis {
         let cause = DiagnosisCause::RecordsDeleted;
+        // No broker reports what has moved the start of a log.
         let summary =
-            format!("Retention has deleted {} of its unread records.", format_number(deleted));
+            format!("The brokers have deleted {} of its unread records.", format_number(deleted));
 
         let cause_of_lag = is_growing.then(|| self.diagnose_growing_lag(group).summary);
         let details = cause_of_lag.into_iter().chain(advice(group, cause)).collect();
@@ -267,9 +338,19 @@ impl Diagnoser<'_> {
         }
     }
 
-    /// Why a group falls behind: the first cause that is observed directly, or else one that is
-    /// inferred from its partitions. It is certain if no other suspect remains.
     fn diagnose_growing_lag(&self, group: &LaggingGroup) -> ClusterProblemDiagnosis {
+        self.diagnose_consumers(group, || {
+            hot_partition_cause(group).unwrap_or_else(|| slow_consumer_cause(group))
+        })
+    }
+
+    /// The first cause that is observed directly, or else the one that `infer` takes from the
+    /// group's partitions. It is certain if no other suspect remains.
+    fn diagnose_consumers(
+        &self,
+        group: &LaggingGroup,
+        infer: impl FnOnce() -> LagCause,
+    ) -> ClusterProblemDiagnosis {
         let known = self
             .client_link_cause(group)
             .or_else(|| self.refused_commit_cause(group))
@@ -278,9 +359,7 @@ impl Diagnoser<'_> {
             .or_else(|| self.quota_cause(group))
             .or_else(|| self.open_transaction_cause(group));
         let is_inferred = known.is_none();
-        let found = known
-            .or_else(|| hot_partition_cause(group))
-            .unwrap_or_else(|| slow_consumer_cause(group));
+        let found = known.unwrap_or_else(infer);
         let cause = found.cause;
         let mut diagnosis = found.into_diagnosis();
 
@@ -292,6 +371,7 @@ impl Diagnoser<'_> {
         diagnosis.is_certain = alternatives.is_empty();
         diagnosis.suspects.extend(alternatives);
 
+        diagnosis.details.extend(self.follower_read(group));
         diagnosis.details.extend(advice(group, cause));
         if cause == DiagnosisCause::StuckConsumer
             && group.behind_count == group.partitions.len()
@@ -304,6 +384,17 @@ impl Diagnoser<'_> {
             );
         }
         diagnosis
+    }
+
+    /// A partition that falls behind and is read from a follower (KIP-392), in a sentence. A
+    /// consumer stays with a follower that is out of sync until its metadata expires.
+    fn follower_read(&self, group: &LaggingGroup) -> Option<String> {
+        group.behind.iter().find_map(|name| {
+            let follower = group.partition(name)?.follower?;
+            let state = &self.partitions.by_name(&name.topic, name.partition)?.state;
+            let sync = if state.isr.contains(&follower) { "" } else { " that is out of sync" };
+            Some(format!("It reads {name} from broker {follower}, a follower{sync} (client.rack)."))
+        })
     }
 
     /// Whether every member is seen to fetch at the end of its topics. That never ends an alarm:
@@ -405,6 +496,8 @@ impl Diagnoser<'_> {
             / 1_000
             * 1_000;
 
+        let window = format_duration(REBALANCES_WINDOW_MS);
+        let often = format!("It has rebalanced {count} times in {window}.");
         let summary = match detail.state {
             // A new coordinator is still loading the group, or only this machine lacks its answer.
             GroupState::NoCoordinator
@@ -425,15 +518,11 @@ impl Diagnoser<'_> {
             }
             // The members of a share group keep reading while others join or leave.
             _ if detail.is_share_group() => return None,
+            _ if count >= REBALANCES_MIN && detail.stuck_summary(now_ms).is_some() => often,
             GroupState::Empty if now_ms >= detail.since_ms + COMMIT_DELAY_MS => return None,
             // The rebalances of its start say nothing about a group that has been stable since.
             GroupState::Stable if now_ms >= detail.since_ms + 2 * COMMIT_DELAY_MS => return None,
-            _ if count >= REBALANCES_MIN => {
-                format!(
-                    "It has rebalanced {count} times in {}.",
-                    format_duration(REBALANCES_WINDOW_MS)
-                )
-            }
+            _ if count >= REBALANCES_MIN => often,
             GroupState::Stable | GroupState::Empty => return None,
             _ if lasts_ms >= COMMIT_DELAY_MS => {
                 format!("It has rebalanced for {}.", format_duration(lasts_ms))
@@ -456,30 +545,57 @@ impl Diagnoser<'_> {
         (wait_ms > 0).then(|| LagCause::new(DiagnosisCause::Quota, suspect, summary))
     }
 
-    /// A transaction at whose first record the group's commits stop. An attached cluster does not
-    /// report that offset: there the commits have to stop when the transaction begins.
+    /// A transaction at whose first record the group's commits stop.
     fn open_transaction_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
-        group.partitions_falling_behind().iter().find_map(|trend| {
-            let (id, open_ms) = self
-                .coordinated
-                .oldest_transaction_in(self.liveness, &trend.name, self.time.wall_ms)
-                .filter(|(_, ms)| *ms >= COMMIT_DELAY_MS)?;
-            let waits = if self.is_attached {
-                trend.behind_ms.is_none_or(|behind_ms| behind_ms + COMMIT_DELAY_MS >= open_ms)
-                    && !trend.is_advancing
-            } else {
-                let first = self
-                    .partitions
-                    .by_name(&trend.name.topic, trend.name.partition)?
-                    .open_transaction_offset?;
-                (0..=MARKERS_MAX).contains(&(first - trend.position))
-            };
+        if self.groups.reads_uncommitted(&group.detail.name) {
+            return None;
+        }
 
-            let open = format_duration(open_ms / 1_000 * 1_000);
-            let summary = format!("Transaction {id} has been open in {} for {open}.", trend.name);
-            let suspect = FaultSuspect::Transaction { transactional_id: id };
-            waits.then(|| LagCause::new(DiagnosisCause::OpenTransaction, suspect, summary))
+        group.partitions_falling_behind().iter().find_map(|trend| {
+            let (id, open_ms) = self.transaction_before(group, trend)?;
+            if open_ms.value() < Some(COMMIT_DELAY_MS) {
+                return None;
+            }
+
+            let (subject, suspect) = match id {
+                Some(id) => (
+                    format!("Transaction {id}"),
+                    FaultSuspect::Transaction { transactional_id: id },
+                ),
+                None => {
+                    let partition = trend.name.clone();
+                    ("A transaction".to_owned(), FaultSuspect::Partition { partition })
+                }
+            };
+            let open = open_ms.describe(|ms| format_duration(ms / 1_000 * 1_000));
+            let summary = format!("{subject} has been open in {} for {open}.", trend.name);
+            Some(LagCause::new(DiagnosisCause::OpenTransaction, suspect, summary))
         })
+    }
+
+    /// The transaction that begins at a group's position: its id if that is known, and its age in
+    /// milliseconds. An attached cluster does not report that offset: there the group's oldest
+    /// record must not be younger than the transaction.
+    fn transaction_before(
+        &self,
+        group: &LaggingGroup,
+        trend: &PartitionLagTrend,
+    ) -> Option<(Option<Arc<str>>, Measured)> {
+        let name = &trend.name;
+        if self.is_attached {
+            let (id, open_ms) =
+                self.coordinated.oldest_transaction_in(self.liveness, name, self.time.wall_ms)?;
+            let age_ms = group.partition(name).and_then(|partition| partition.age_ms.current());
+            let fits = age_ms.is_none_or(|age_ms| age_ms + COMMIT_DELAY_MS >= open_ms);
+            return (fits && !trend.is_advancing).then_some((Some(id), Measured::Current(open_ms)));
+        }
+
+        let partition = self.partitions.by_name(&name.topic, name.partition)?;
+        if !(0..=MARKERS_MAX).contains(&(partition.open_transaction_offset? - trend.position)) {
+            return None;
+        }
+        let transaction = self.clients.blocking_transaction(partition)?;
+        Some((transaction.id, transaction.for_ms))
     }
 
     /// The causes that look like a slow consumer, and that nothing observed excludes.
@@ -615,9 +731,11 @@ fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
         DiagnosisCause::OpenTransaction => "Consumers with read_committed wait until it ends: \
                                             `transaction abort` ends it."
             .to_owned(),
-        DiagnosisCause::RecordsDeleted => "A DeleteRecords request has the same effect. The group \
-                                           continues as auto.offset.reset defines."
-            .to_owned(),
+        DiagnosisCause::RecordsDeleted => {
+            "Retention does that, and so does a DeleteRecords request. \
+                                           The group continues as auto.offset.reset defines."
+                .to_owned()
+        }
         DiagnosisCause::Quota => "`quota list` shows the limits.".to_owned(),
         DiagnosisCause::HotPartition => {
             "More members do not help: one reads a partition. Other keys do.".to_owned()

@@ -2,7 +2,8 @@
 //!
 //! Invariants: a diagnosis uses only what is observed: states of processes, measurements, events
 //! and offsets. It never reads the injected faults. If the observations fit several causes, it
-//! lists every suspect and is not certain. A fault without a symptom has no diagnosis.
+//! lists every suspect and is not certain. A fault without a symptom has no diagnosis, but a
+//! symptom without a known cause is still a finding.
 //!
 //! Not here: the ranking of problems (`view/assessment`), and the events that followed from a cause
 //! (`explain`).
@@ -136,5 +137,6 @@ fn certain_diagnosis(
         summary,
         details: Vec::new(),
         since_ms,
+        separates_isr: false,
     }
 }

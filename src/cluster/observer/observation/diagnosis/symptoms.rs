@@ -13,7 +13,9 @@ impl Diagnoser<'_> {
     pub(in crate::observation) fn io_symptoms(&self) -> Vec<(MonitoredDiskOrLink, String)> {
         let symptom_of = |device| match device {
             MonitoredDiskOrLink::Disk(broker) => self.worst_symptom_of_brokers(&[broker]),
-            MonitoredDiskOrLink::Link(from, to) => self.worst_symptom_of_brokers(&[from, to]),
+            MonitoredDiskOrLink::Link(from, to) => self
+                .worst_symptom_of_brokers(&[from, to])
+                .or_else(|| self.silence_symptom(from, to)),
             MonitoredDiskOrLink::ClientLink(broker) => Some(self.client_link_symptom(broker)),
         };
         self.io
@@ -21,6 +23,32 @@ impl Diagnoser<'_> {
             .keys()
             .filter_map(|device| Some((*device, symptom_of(*device)?)))
             .collect()
+    }
+
+    /// The symptom of a link that has delivered nothing for longer than the timeout of its traffic.
+    /// It needs no other problem, so it also lasts while nothing is written.
+    fn silence_symptom(&self, from: BrokerId, to: BrokerId) -> Option<String> {
+        let silent_ms = self.io.silent_ms((from, to), self.time.at_ms)?;
+        let cluster = &self.setup.cluster;
+
+        let replicated =
+            || self.partitions.iter().filter_map(|one| Some((one, one.follower_across(from, to)?)));
+        let of_user = replicated().find(|(partition, _)| partition.is_user_isr_split(from, to));
+        if silent_ms >= cluster.replica_lag_time_max_ms
+            && let Some((partition, follower)) = of_user.or_else(|| replicated().next())
+        {
+            let name = &partition.name;
+            return Some(match of_user {
+                Some(_) => {
+                    format!("A write with acks=all to {name} would wait for broker {follower}.")
+                }
+                None => format!("Broker {follower} cannot fetch {name} from its leader."),
+            });
+        }
+
+        let [sender, receiver] = [from, to].map(|id| self.brokers.name_of(id));
+        (silent_ms >= cluster.peer_request_timeout_ms)
+            .then(|| format!("Requests between {sender} and {receiver} time out."))
     }
 
     fn client_link_symptom(&self, broker: BrokerId) -> String {

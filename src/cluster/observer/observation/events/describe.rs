@@ -353,8 +353,9 @@ impl Observer {
             |count: u64| i64::try_from(count).map_or_else(|_| count.to_string(), format_thousands);
         let before = number(done.records_before);
         let after = number(done.records_after);
+        let records = if done.records_before == 1 { "record" } else { "records" };
 
-        let what = format!("compacted on broker {broker}: {before} records to {after}");
+        let what = format!("compacted on broker {broker}: {before} {records} to {after}");
         Some(self.describe_partition_change(partition, &what)?.with_broker(broker))
     }
 

@@ -36,7 +36,7 @@ fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
 }
 
 /// The cause, the suspects and the details, without the symptom.
-fn cause_step(diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
+pub(super) fn cause_step(diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
     let text = diagnosis.sentences().skip(1).collect::<Vec<_>>().join(" ");
     observed_step(diagnosis.since_ms, event_kind(diagnosis.cause), text)
 }

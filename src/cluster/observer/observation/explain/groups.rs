@@ -4,13 +4,14 @@
 //! about it are shown instead.
 
 use super::super::partition::ObservedPartition;
+use super::diagnosis::cause_step;
 use super::pipelines::PAUSE_MS;
 use super::{Explainer, expected_step, explanation_of, observed_step};
-use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands};
+use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, GroupDetail, GroupMember,
-    GroupState, StuckGroup, TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, GroupDetail,
+    GroupMember, GroupState, StuckGroup, TimelineEventKind,
 };
 use std::collections::BTreeMap;
 
@@ -175,13 +176,15 @@ impl Explainer<'_> {
         };
 
         if let Some(position) = group.partitions.iter().find(|one| one.name == *partition) {
-            let offset = position.committed.map_or_else(|| "–".to_owned(), format_thousands);
-            let lag =
-                position.lag().value().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
-            let text = format!(
-                "Its committed offset is {offset}, and its lag is {} records.",
-                format_thousands(lag)
-            );
+            let text = match (position.committed, position.lag().value()) {
+                (Some(offset), Some(lag)) => format!(
+                    "Its committed offset is {}, and its lag is {} {}.",
+                    format_thousands(offset),
+                    format_thousands(lag.cast_signed()),
+                    inflect("record", lag == 1)
+                ),
+                _ => "It has no committed offset there, and records wait.".to_owned(),
+            };
             let since_ms = self.time.at_ms.saturating_sub(*stalled_ms);
             explanation.steps.push(observed_step(
                 since_ms,
@@ -189,7 +192,15 @@ impl Explainer<'_> {
                 text,
             ));
 
-            if let Some(member) = position.owner.and_then(|index| group.members.get(index)) {
+            let member = position.owner.and_then(|index| group.members.get(index));
+            let diagnosis = self.diagnoser.diagnose_stuck_group(stuck);
+            if let Some(known) = diagnosis.filter(|one| one.cause != DiagnosisCause::StuckConsumer)
+            {
+                explanation.steps.push(cause_step(&known));
+            } else if let Some(member) = member {
+                explanation
+                    .steps
+                    .extend(observed.into_iter().flat_map(|one| self.explain_follower_reads(one)));
                 let is_leader_at_fault =
                     self.diagnoser.cluster_diagnoses().iter().any(is_of_leader);
                 explanation.steps.extend(self.stuck_member_steps(member, is_leader_at_fault));
@@ -240,7 +251,13 @@ impl Explainer<'_> {
 
     pub(crate) fn explain_transaction(&self, id: &str) -> Option<CausalExplanation> {
         let row = self.coordinated.transaction_row(self.liveness, id, self.time.wall_ms)?;
-        let open = row.open?;
+        let mut open = row.open?;
+        // The start time of a coordinator is wrong if its clock is.
+        if let Some(long) = self.clients.long_transaction()
+            && long.id.as_deref() == Some(id)
+        {
+            open.for_ms = long.for_ms.value().unwrap_or(open.for_ms);
+        }
         let now_ms = self.time.at_ms;
 
         let start = format!(

@@ -296,6 +296,10 @@ impl<'a> Explainer<'a> {
                     steps.collect(),
                 ))
             }
+            (Problem::OpenTransaction(_), ExplanationSubject::Headline) => Some(explanation_of(
+                "Why do consumers with read_committed wait?",
+                vec![finding_step(TimelineEventKind::Mark)],
+            )),
             (Problem::Diagnosed(diagnosis), ExplanationSubject::Headline) => {
                 self.explain_device_fault(diagnosis)
             }

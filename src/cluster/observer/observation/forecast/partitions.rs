@@ -6,6 +6,7 @@ use super::{
     PLANNED_MAX, format_bytes, format_partition_count, format_replica_count, known_log_bytes,
     predicted_effect, rejection_effect,
 };
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::placement::{
     ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
 };
@@ -53,7 +54,10 @@ impl Forecaster<'_> {
                 if usize::try_from(*requested).unwrap_or(0) <= have {
                     return predicted_effect(
                         CommandEffectSeverity::Refused,
-                        format!("{name} has {have} partitions, and they can only grow."),
+                        format!(
+                            "{name} has {}, and they can only grow.",
+                            format_partition_count(have)
+                        ),
                     );
                 }
                 predicted_effect(
@@ -92,7 +96,10 @@ impl Forecaster<'_> {
                 }
                 predicted_effect(
                     CommandEffectSeverity::Severe,
-                    format!("This removes {removed} records of {partition}."),
+                    format!(
+                        "This removes {} of {partition}.",
+                        format_counted_noun(removed, "record")
+                    ),
                 )
             }
             _ => None,
@@ -186,14 +193,14 @@ impl Forecaster<'_> {
             ),
             [(name, broker, records)] => predicted_effect(
                 CommandEffectSeverity::Severe,
-                format!("{broker} leads {name}, and {records} committed records are lost."),
+                format!("{broker} leads {name}, and {} lost.", committed_records_are(*records)),
             ),
             several => {
                 let records: i64 = several.iter().map(|(_, _, records)| *records).sum();
                 let count = format_partition_count(several.len());
                 predicted_effect(
                     CommandEffectSeverity::Severe,
-                    format!("{count} get leaders, and {records} committed records are lost."),
+                    format!("{count} get leaders, and {} lost.", committed_records_are(records)),
                 )
             }
         }
@@ -355,4 +362,10 @@ impl Forecaster<'_> {
             ),
         }
     }
+}
+
+/// `1 committed record is`, `3 committed records are`.
+fn committed_records_are(count: i64) -> String {
+    let are = if count == 1 { "is" } else { "are" };
+    format!("{} {are}", format_counted_noun(count, "committed record"))
 }

@@ -20,10 +20,23 @@ use crate::subscriptions::GroupSubscriptions;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_faults::{ActiveFault, FaultCategory, FaultId};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_view::ClusterTime;
 use kafkarium_view::ledger::LedgerReport;
+use kafkarium_view::{ClusterTime, ViewTimeMode};
 use std::mem::discriminant;
 use std::path::Path;
+
+/// A longer time that was not observed makes ages lower bounds, in milliseconds.
+const TIME_GAP_MS: u64 = 3_000;
+
+/// Whether the wall clock has moved without the cluster's clock, as while the machine sleeps. A
+/// pause or another speed is no jump.
+fn has_wall_clock_jumped(before: ClusterTime, now: ClusterTime) -> bool {
+    let ViewTimeMode::Live { speed_permille } = now.clock else { return false };
+    let expected_ms =
+        now.at_ms.saturating_sub(before.at_ms) * 1_000 / u64::from(speed_permille.max(1));
+    before.clock == now.clock
+        && now.wall_ms.abs_diff(before.wall_ms).abs_diff(expected_ms) > TIME_GAP_MS
+}
 
 impl Observer {
     /// Sets the time of all data that is passed in from now on. Called before each round of
@@ -53,6 +66,15 @@ impl Observer {
 
     /// The same for a cluster whose time can stop or be slow while the wall clock runs.
     pub fn set_real_time(&mut self, moment: ClusterTime) {
+        let before = self.timeline.time();
+        let has_jumped = has_wall_clock_jumped(before, moment);
+        if has_jumped {
+            self.coordinators.groups_mut().mark_ages_as_bounds();
+        }
+        if has_jumped || moment.at_ms > before.at_ms + TIME_GAP_MS {
+            self.partitions.observed_since_ms = moment.at_ms;
+        }
+
         self.timeline.track_wall_clock(moment);
         self.set_time(moment);
     }

@@ -314,6 +314,12 @@ pub(crate) struct ObservedPartitions {
     #[serde(with = "crate::once")]
     names: Arc<BTreeMap<PartitionName, PartitionId>>,
     tally: PartitionCountsAndRankings,
+    /// The partitions whose last stable offset is below the high watermark.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    blocked: BTreeSet<PartitionId>,
+    /// The end of the last time that was not observed, or that the cluster's clock has left out.
+    #[serde(default)]
+    pub(super) observed_since_ms: u64,
     /// The measurements behind the rates.
     #[serde(skip)]
     rates: PartitionRateMeters,
@@ -459,6 +465,7 @@ impl ObservedPartitions {
 
     pub(super) fn remove_partition(&mut self, id: PartitionId) {
         self.rates.remove(id);
+        self.blocked.remove(&id);
         if let Some(partition) = self.map.remove(&id) {
             self.tally.add_or_remove(&partition, false);
             self.tally.topics.remove_if_empty(&partition.name.topic);
@@ -509,7 +516,14 @@ impl ObservedPartitions {
         let map = self.map.clone();
         let names = Arc::clone(&self.names);
         let tally = self.tally.clone();
-        ObservedPartitions { map, names, tally, ..ObservedPartitions::default() }
+        ObservedPartitions {
+            map,
+            names,
+            tally,
+            blocked: self.blocked.clone(),
+            observed_since_ms: self.observed_since_ms,
+            ..ObservedPartitions::default()
+        }
     }
 
     /// Changes a partition, and updates all counts and orders. `None`: there is no such partition,
@@ -523,6 +537,11 @@ impl ObservedPartitions {
     ) -> Option<(T, PartitionSeverityChange)> {
         let partition = self.map.get_mut(&id)?;
         let result = change(partition)?;
+        if partition.blocked_since_ms.is_some() {
+            self.blocked.insert(id);
+        } else {
+            self.blocked.remove(&id);
+        }
 
         let counted = partition.totals_contribution(now_ms, liveness);
         let transition =
@@ -714,6 +733,18 @@ impl ObservedPartitions {
         self.tally.attention.iter().filter_map(|(.., name)| self.names.get(name).copied())
     }
 
+    /// The partitions in which a transaction holds readers back, as their leaders report now. Each
+    /// has the time for which its last stable offset has not moved, in milliseconds.
+    pub(super) fn blocked_by_transactions(
+        &self,
+        now_ms: u64,
+    ) -> impl Iterator<Item = (&ObservedPartition, u64)> {
+        self.blocked.iter().filter_map(move |id| {
+            let partition = self.get(*id).filter(|one| one.has_current_high_watermark())?;
+            Some((partition, now_ms.saturating_sub(partition.blocked_since_ms?)))
+        })
+    }
+
     /// The partitions in the window of the last request.
     pub(super) fn ids_in_window(&self, request: &ViewRequest) -> impl Iterator<Item = PartitionId> {
         let listing = &self.tally.listing;
@@ -752,6 +783,7 @@ impl ObservedPartitions {
         own + names
             + attention
             + listed
+            + self.blocked.len() * NAME_BYTES
             + tally.shares.len() * 64
             + tally.topics.unshared_bytes(&theirs.topics)
     }

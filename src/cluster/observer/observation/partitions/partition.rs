@@ -72,7 +72,9 @@ pub(crate) struct ObservedReplicaUpdate {
 /// The data that only the leader reports.
 #[derive(Debug, Clone, Copy)]
 struct LeaderReportedPartitionStats {
+    at_ms: u64,
     open_transaction_offset: Option<i64>,
+    blocking_producer_id: Option<i64>,
     stalled_since_ms: Option<u64>,
 }
 
@@ -172,6 +174,12 @@ pub(crate) struct ObservedPartition {
     /// The last stable offset, while an open transaction keeps it below the high watermark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) open_transaction_offset: Option<i64>,
+    /// When that offset was first reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) blocked_since_ms: Option<u64>,
+    /// The producer of that transaction.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) blocking_producer_id: Option<i64>,
     pub(crate) stalled_since_ms: Option<u64>,
     pub(crate) severity_since_ms: u64,
     watermark_per_s: Rate,
@@ -204,6 +212,8 @@ impl ObservedPartition {
             high_watermark: None,
             commits: CommittedEpochs::default(),
             open_transaction_offset: None,
+            blocked_since_ms: None,
+            blocking_producer_id: None,
             stalled_since_ms: None,
             severity_since_ms: at_ms,
             watermark_per_s: Rate::ZERO,
@@ -373,8 +383,12 @@ impl ObservedPartition {
             && self.stalled_since_ms.is_none()
             && stalled_since_ms.is_none();
 
-        let of_leader =
-            Some(LeaderReportedPartitionStats { open_transaction_offset, stalled_since_ms });
+        let of_leader = Some(LeaderReportedPartitionStats {
+            at_ms,
+            open_transaction_offset,
+            blocking_producer_id: replica.blocking_producer_id,
+            stalled_since_ms,
+        });
         (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
     }
 
@@ -410,7 +424,16 @@ impl ObservedPartition {
 
         if let Some(leader_report) = update.of_leader {
             self.high_watermark = Some(high_watermark);
-            self.open_transaction_offset = leader_report.open_transaction_offset;
+            if self.open_transaction_offset != leader_report.open_transaction_offset {
+                self.open_transaction_offset = leader_report.open_transaction_offset;
+                self.blocked_since_ms = self.open_transaction_offset.and(Some(leader_report.at_ms));
+                self.blocking_producer_id = None;
+            }
+            // The log forgets the producer at the marker, even if that is not committed yet.
+            if self.open_transaction_offset.is_some() {
+                self.blocking_producer_id =
+                    leader_report.blocking_producer_id.or(self.blocking_producer_id);
+            }
             self.stalled_since_ms = leader_report.stalled_since_ms;
         }
     }
@@ -638,6 +661,23 @@ impl ObservedPartition {
                 .count(),
             replicas,
         }
+    }
+
+    /// Of two brokers, the one that follows the other in this partition.
+    pub(crate) fn follower_across(&self, one: BrokerId, other: BrokerId) -> Option<BrokerId> {
+        let follower = match self.counted.leader? {
+            leader if leader == one => other,
+            leader if leader == other => one,
+            _ => return None,
+        };
+        self.state.replicas.contains(&follower).then_some(follower)
+    }
+
+    /// Whether it is a user's partition, and a cut between two brokers separates its leader from a
+    /// member of its ISR.
+    pub(crate) fn is_user_isr_split(&self, one: BrokerId, other: BrokerId) -> bool {
+        self.follower_across(one, other).is_some_and(|id| self.state.isr.contains(&id))
+            && !self.name.is_internal()
     }
 
     /// The replicas outside the ISR.

@@ -1,6 +1,7 @@
-//! Tests the completion of groups, and the predicted effects of their commands.
+//! Tests the completion of groups, the predicted effects of their commands, and the age of a lag.
 
 use super::*;
+use kafkarium_view::Measured;
 
 fn group(name: &str, members: usize, committed: i32) -> GroupSnapshot {
     let member = |number| GroupMemberSnapshot {
@@ -88,4 +89,28 @@ fn groups_are_completed_and_their_commands_predicted() {
     ] {
         assert_eq!(host.predict(line), (severity, text.to_owned()), "{line}");
     }
+}
+
+#[test]
+fn a_jump_of_the_wall_clock_makes_the_age_of_a_lag_a_bound() {
+    let mut host = FakeHost::new(1);
+    let mut age_after = |seconds: u64, slept_ms: i64, end: i64| {
+        for _ in 0..seconds {
+            host.now_ms += 1_000;
+            let wall_ms = host.now_ms.cast_signed() + slept_ms;
+            let clock = ViewTimeMode::default();
+            host.observer.set_real_time(ClusterTime { at_ms: host.now_ms, wall_ms, clock });
+            host.ends.extend((1..=3).map(|id| ((broker_id(id), orders(0)), end)));
+
+            let mut snapshot = host.snapshot_of(broker_id(1));
+            let partition = coordinator_pseudo_partition(broker_id(1));
+            snapshot.groups = vec![GroupSnapshot { partition, ..group("billing", 0, 1) }];
+            host.observer.apply_snapshot(&snapshot);
+        }
+        host.observer.coordinators.groups().oldest_record_age("billing", host.now_ms)
+    };
+
+    age_after(2, 0, 5);
+    assert_eq!(age_after(9, 0, 55), Measured::Current(8_000));
+    assert_eq!(age_after(2, 9 * 3_600_000, 55), Measured::AtLeast(10_000));
 }

@@ -180,6 +180,7 @@ impl FakeHost {
                 persisted_end: self.end(id, partition),
                 high_watermark: committed,
                 last_stable_offset: committed,
+                blocking_producer_id: None,
                 transactional_end: None,
                 size_bytes: 100,
                 epochs: Vec::new(),

@@ -71,6 +71,11 @@ impl Arrivals {
         }
     }
 
+    /// Notes that more time has passed than the cluster's clock shows.
+    pub(super) fn mark_as_bounds(&mut self) {
+        Arc::make_mut(&mut self.0).iter_mut().for_each(|arrival| arrival.is_observed = false);
+    }
+
     /// Its approximate size in memory.
     pub(super) fn memory_bytes(&self) -> usize {
         self.0.capacity() * size_of::<Arrival>()

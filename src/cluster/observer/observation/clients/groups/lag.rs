@@ -1,10 +1,11 @@
-//! The lag of a group over time: its history in each partition, whether it grows, and whether
-//! commits have stopped.
+//! The lag of a group over time: its history in each partition, and whether it grows.
 //!
 //! Invariant: every lag in time and every commit rate on any screen comes from these histories.
+//!
+//! Not here: whether commits have stopped (`progress`).
 
 use super::arrivals::{Arrival, Arrivals};
-use super::commits::{CommitHistory, commit_timeout_ms};
+use super::commits::{CommitHistory, OFF_BY_ONE_LAG, commit_timeout_ms};
 use super::{
     OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES,
     TopicAndPartition, each_committed_offset,
@@ -15,7 +16,6 @@ use kafkarium_view::{
     FIRST_COMMIT_TIMEOUT_MS, GroupState, Measured, PartitionName, STUCK_AFTER_MS,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The interval between the lag samples of a partition, and their number: a minute in total.
@@ -53,7 +53,7 @@ pub(crate) struct PartitionLagTrend {
     pub(crate) committed_per_min: u64,
     /// Whether the position has moved lately, by the group's own commit interval.
     pub(crate) is_advancing: bool,
-    /// How long records have waited without a commit, in milliseconds.
+    /// How long records have waited while the group could have committed them, in milliseconds.
     pub(crate) waited_ms: u64,
     /// The age of a record that the group's commit interval explains, in milliseconds.
     usual_delay_ms: u64,
@@ -72,7 +72,7 @@ impl PartitionLagTrend {
 pub(super) struct LagSample {
     pub(super) lag: u64,
     /// The high watermark.
-    end: i64,
+    pub(super) end: i64,
 }
 
 impl LagSample {
@@ -81,7 +81,7 @@ impl LagSample {
     }
 
     /// The committed offset, but at most the end. For a share group, the end minus the lag.
-    fn position(&self) -> i64 {
+    pub(super) fn position(&self) -> i64 {
         self.end - i64::try_from(self.lag).unwrap_or(0)
     }
 }
@@ -190,20 +190,11 @@ impl ObservedGroups {
         known.subscribed_lag_trends().collect()
     }
 
-    /// The groups with members whose records wait, and whose commit interval is not known yet, each
-    /// with the number of these records.
-    pub(crate) fn without_commit_interval(
-        &self,
-        now_ms: u64,
-    ) -> impl Iterator<Item = (Arc<str>, u64)> {
-        let unknown = self.known.iter().filter(move |(_, known)| {
-            known.commit_interval_ms.is_none()
-                && !known.owners.is_empty()
-                && !known.is_stuck
-                && !known.is_lag_growing
-                && known.commits.values().any(|commits| commits.waited_ms(now_ms) >= STUCK_AFTER_MS)
-        });
-        unknown.map(|(name, known)| (Arc::clone(name), known.waiting_records()))
+    /// Turns the ages of all waiting records into lower bounds.
+    pub(crate) fn mark_ages_as_bounds(&mut self) {
+        for known in self.known.values_mut().filter(|known| !known.arrivals.is_empty()) {
+            Arc::make_mut(known).arrivals.values_mut().for_each(Arrivals::mark_as_bounds);
+        }
     }
 }
 
@@ -275,8 +266,9 @@ impl ObservedGroup {
         let slot = at_ms / PARTITION_SAMPLE_MS;
         if slot != self.checked_at {
             self.checked_at = slot;
-            self.judge_progress(at_ms);
+            self.judge_trend(at_ms);
         }
+        self.judge_progress(at_ms);
         // A group that has caught up does not wait for the next check.
         self.is_lag_growing &= self.lag >= Some(GROWING_LAG_MIN);
     }
@@ -322,12 +314,10 @@ impl ObservedGroup {
             .is_some_and(|before| sample.position() < before.position() && sample.lag > before.lag)
     }
 
-    /// Decides whether the group is stuck, and whether its lag grows. Each step uses the results of
-    /// those before it.
-    fn judge_progress(&mut self, at_ms: u64) {
+    /// Decides whether its lag grows. Each step uses the results of those before it.
+    fn judge_trend(&mut self, at_ms: u64) {
         self.commit_interval_ms =
             self.commits.values().filter_map(CommitHistory::interval_ms).max();
-        self.is_stuck = self.has_stalled_member(at_ms);
 
         // The age is unknown if it is unknown in any partition.
         let behind_ms = self
@@ -360,72 +350,6 @@ impl ObservedGroup {
             .keys()
             .filter(|(topic, _)| self.is_subscribed_to(topic))
             .filter_map(|key| self.lag_trend(key))
-    }
-
-    /// Samples the commits in the partitions that it reads, with or without a committed offset.
-    fn sample_commits(
-        &mut self,
-        at_ms: u64,
-        samples: &[(TopicAndPartition, LagSample)],
-        context: &dyn ObservedGroupLookups,
-    ) {
-        let reported_offset = |(topic, number): &TopicAndPartition| {
-            Some(self.snapshot.offsets.get(topic)?.get(number)?.offset)
-        };
-        let is_regular =
-            matches!(self.state, GroupState::Stable | GroupState::Empty) && at_ms > self.since_ms;
-        let mut sampled = BTreeMap::new();
-        let mut add = |partition: &TopicAndPartition, committed: Option<i64>, end: i64| {
-            let (topic, number) = partition;
-            let mut history = self.commits.get(partition).copied().unwrap_or_else(|| {
-                // Without a member, no consumer can have begun at the end.
-                let is_unread = self.unassigned.contains(partition);
-                let first = if is_unread { context.log_start(topic, *number) } else { None };
-                CommitHistory::new(committed, first.unwrap_or(end))
-            });
-            history.sample(at_ms, committed, end, is_regular);
-            history.set_transactional_end(context.transactional_end(topic, *number));
-            sampled.insert(partition.clone(), history);
-        };
-
-        for (partition, sample) in
-            samples.iter().filter(|((topic, _), _)| self.is_subscribed_to(topic))
-        {
-            // An attached cluster can report a commit before the end that it has reached. The
-            // position would show two commits then.
-            add(
-                partition,
-                Some(reported_offset(partition).unwrap_or(sample.position())),
-                sample.end,
-            );
-        }
-
-        // An attached cluster reports the offsets of a group later than its members.
-        let knows_offsets = !self.is_share_group() && self.measured_ms != Some(0);
-        let unassigned = (self.state == GroupState::Stable).then_some(&self.unassigned);
-        for partition @ (topic, number) in
-            self.owners.keys().chain(unassigned.into_iter().flatten())
-        {
-            if knows_offsets
-                && reported_offset(partition).is_none()
-                && let Some(end) = context.high_watermark(topic, *number)
-            {
-                add(partition, None, end);
-            }
-        }
-
-        self.commits = sampled;
-    }
-
-    /// The records that wait for a commit in the partitions that it reads.
-    pub(super) fn waiting_records(&self) -> u64 {
-        self.commits.values().map(|commits| commits.waiting_records().unsigned_abs()).sum()
-    }
-
-    /// The records in the partitions that have waited for a member for long.
-    pub(super) fn unassigned_records(&self) -> u64 {
-        let overdue = self.unassigned.iter().filter(|key| self.overdue_ms(key) > 0);
-        overdue.map(|key| self.commits[key].waiting_records().unsigned_abs()).sum()
     }
 
     /// The age of a record that its commit interval explains, in milliseconds.
@@ -464,16 +388,12 @@ impl ObservedGroup {
         let rises = is_growing(&self.lag_history.newest_samples(known_samples));
 
         // If no commit is to be expected, its interval explains nothing.
-        let recent_rebalances = self
-            .rebalances
-            .iter()
-            .filter(|one| one.generation.is_some() && at_ms < one.at_ms + REBALANCES_WINDOW_MS);
         let cannot_commit = match self.state {
             GroupState::Empty => !self.commits_without_members(at_ms),
             GroupState::Stable => false,
             _ => at_ms >= self.stable_until_ms.unwrap_or(self.since_ms) + COMMIT_DELAY_MS,
         };
-        if cannot_commit || recent_rebalances.count() >= REBALANCES_MIN {
+        if cannot_commit || self.recent_rebalances(at_ms).count() >= REBALANCES_MIN {
             return rises;
         }
 
@@ -485,9 +405,7 @@ impl ObservedGroup {
             // Between rare commits the lag always rises.
             Some(interval_ms) => {
                 let is_overdue = self.behind_ms >= Some(commit_timeout_ms(Some(interval_ms)));
-                let has_new_state = at_ms < self.since_ms + interval_ms;
-                (rises && is_overdue && (self.is_stuck || has_new_state))
-                    || self.falls_behind_at_commits(interval_ms)
+                (rises && is_overdue && self.is_stuck) || self.falls_behind_at_commits(interval_ms)
             }
         }
     }
@@ -509,7 +427,8 @@ impl ObservedGroup {
     }
 
     /// The records between its committed offsets and the starts of the logs, in the topics that it
-    /// reads.
+    /// reads. A gap of one offset does not count: it may have been a marker, which cannot be seen
+    /// any more.
     pub(super) fn count_deleted_unread(&self, context: &dyn ObservedGroupLookups) -> u64 {
         if self.lag == Some(0) {
             return 0;
@@ -520,6 +439,7 @@ impl ObservedGroup {
             .filter_map(|(topic, number, committed)| {
                 Some(lag(committed, context.log_start(topic, number)?))
             })
+            .filter(|gap| *gap > OFF_BY_ONE_LAG.unsigned_abs())
             .sum()
     }
 
@@ -565,7 +485,7 @@ impl ObservedGroup {
     }
 
     /// The time of the last check, rounded down to a sample.
-    fn checked_at_ms(&self) -> u64 {
+    pub(super) fn checked_at_ms(&self) -> u64 {
         self.checked_at * PARTITION_SAMPLE_MS
     }
 
@@ -581,13 +501,6 @@ impl ObservedGroup {
     /// Whether its commits were observed for long enough to know their rate.
     pub(super) fn knows_commit_rate(&self) -> bool {
         self.histories.values().any(|history| history.len() >= COMMITS_SAMPLES)
-    }
-
-    /// Whether the members commit nothing in a partition although records wait.
-    fn has_stalled_member(&self, at_ms: u64) -> bool {
-        self.state == GroupState::Stable
-            && at_ms >= self.since_ms + STUCK_AFTER_MS
-            && self.owners.keys().chain(&self.unassigned).any(|key| self.overdue_ms(key) > 0)
     }
 
     /// The age of the record at a position, in milliseconds; `None` if it is unknown.
@@ -731,19 +644,6 @@ impl ObservedGroup {
             None => (history.len() == PARTITION_SAMPLES)
                 .then_some(PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64),
         }
-    }
-
-    /// How long records have waited for a commit at the last check; 0 if the group's commit
-    /// interval explains that.
-    pub(super) fn overdue_ms(&self, key: &TopicAndPartition) -> u64 {
-        let Some(commits) = self.commits.get(key) else { return 0 };
-        let waited_ms = commits.waited_ms(self.checked_at_ms());
-        let timeout_ms = if self.unassigned.contains(key) {
-            STUCK_AFTER_MS
-        } else {
-            commit_timeout_ms(commits.interval_ms().or(self.commit_interval_ms))
-        };
-        if waited_ms >= timeout_ms { waited_ms } else { 0 }
     }
 
     /// The last minute of its lag in a partition, as the highest lag in each of `samples` periods.

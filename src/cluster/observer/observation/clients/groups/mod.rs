@@ -10,6 +10,7 @@ mod arrivals;
 mod commits;
 mod commits_ahead;
 mod lag;
+mod progress;
 mod summary;
 mod uncommitted;
 
@@ -25,6 +26,7 @@ use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS
 use kafkarium_base::time::Instant;
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{GroupPredicateValues, PredicateGroupState};
+use kafkarium_engine::group::OFFSETS_TOPIC;
 use kafkarium_engine::group::classic::ClassicGroupState as Classic;
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::record::CommittedOffset;
@@ -35,7 +37,7 @@ use kafkarium_protocol::telemetry::ClientMetrics;
 use kafkarium_view::{
     GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState,
     GroupsScreenData, GroupsViewParameters, GroupsWithoutCoordinator, Measured, PartitionName,
-    Rate, RebalanceOutcome, StuckGroup,
+    Rate, RebalanceOutcome,
 };
 use lag::LagSample;
 use serde::{Deserialize, Serialize};
@@ -50,8 +52,6 @@ const EARLY_EVENTS_MAX: usize = 256;
 /// How many rebalances are kept for each group.
 const REBALANCES_MAX: usize = 16;
 
-/// How many groups without progress are compared to find the one with the longest wait.
-const STUCK_MAX: usize = 8;
 /// If a group's offsets are older than this, in milliseconds, it is not known whether it makes
 /// progress.
 const OFFSETS_STALE_MS: u64 = 10_000;
@@ -76,6 +76,15 @@ struct ObservedGroup {
     /// Its coordinator has started again since its last report.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_unloaded: bool,
+    /// When its coordinator first reported it after a move or a restart.
+    #[serde(skip)]
+    loaded_ms: u64,
+    /// When one of its committed offsets last changed.
+    #[serde(skip)]
+    committed_ms: u64,
+    /// Its members were seen to fetch with read_uncommitted, so no transaction holds them back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    reads_uncommitted: bool,
     state: GroupState,
     since_ms: u64,
     stable_until_ms: Option<u64>,
@@ -86,6 +95,9 @@ struct ObservedGroup {
     /// Those partitions of them that no member reads.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     unassigned: BTreeSet<TopicAndPartition>,
+    /// Where members have begun to read the others, while the group has no commit at all.
+    #[serde(skip)]
+    first_fetches: BTreeMap<TopicAndPartition, i64>,
     lag_history: TimeSeriesRing<u64>,
     /// The newest last.
     #[serde(with = "crate::once")]
@@ -119,9 +131,9 @@ struct ObservedGroup {
     /// When its lag was last seen to grow.
     #[serde(skip)]
     grew_at_ms: u64,
-    /// Whether a member made no progress, at the last check.
+    /// Whether a commit was overdue at the last sample.
     is_stuck: bool,
-    /// Whether its lag grew, at that check.
+    /// Whether its lag grew, at the last check.
     #[serde(default)]
     is_lag_growing: bool,
     /// The estimated age of the oldest record that it had not committed, at that check. It is for
@@ -179,6 +191,19 @@ pub(crate) trait ObservedGroupLookups {
     /// An offset from which on the leader's log has no batch of a transaction, if one is known.
     fn transactional_end(&self, _topic: &str, _partition: i32) -> Option<i64> {
         None
+    }
+    /// The last stable offset, while it is below the high watermark.
+    fn open_transaction_offset(&self, _topic: &str, _partition: i32) -> Option<i64> {
+        None
+    }
+    /// A time since which a partition has had its leader without a break, in milliseconds; `None`
+    /// while it has none.
+    fn led_since_ms(&self, _topic: &str, _partition: i32) -> Option<u64> {
+        Some(0)
+    }
+    /// The same for the coordinator of a partition of `__consumer_offsets`; 0 if it is unknown.
+    fn coordinated_since_ms(&self, partition: i32) -> u64 {
+        self.led_since_ms(OFFSETS_TOPIC, partition).unwrap_or(0)
     }
     /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is
     /// none now.
@@ -417,32 +442,6 @@ impl ObservedGroups {
         }
     }
 
-    /// The group that has made no progress for longest, of those whose lag does not grow if there
-    /// are any.
-    pub(crate) fn longest_stuck(
-        &self,
-        now_ms: u64,
-        context: &dyn ObservedGroupLookups,
-    ) -> Option<StuckGroup> {
-        let stuck = self.known.values().filter(|known| known.is_stuck).take(STUCK_MAX);
-        let summary = |known: &Arc<ObservedGroup>| {
-            let stuck = known.detail(1, context).stuck_summary(now_ms)?;
-            // Before a first commit there is no lag.
-            if stuck.is_unassigned {
-                return Some(StuckGroup { behind: known.unassigned_records(), ..stuck });
-            }
-            Some(StuckGroup {
-                behind: if stuck.behind > 0 { stuck.behind } else { known.waiting_records() },
-                ..stuck
-            })
-        };
-
-        // A growing lag has a finding of its own, which would hide this one.
-        stuck
-            .filter_map(summary)
-            .max_by_key(|stuck| (!self.is_lag_growing(&stuck.name), stuck.stalled_ms))
-    }
-
     pub(crate) fn detail(
         &self,
         name: &str,
@@ -620,12 +619,16 @@ impl ObservedGroup {
             coordinator,
             coordinator_before: None,
             is_unloaded: false,
+            loaded_ms: 0,
+            committed_ms: 0,
+            reads_uncommitted: false,
             state: group_state(snapshot),
             since_ms: at_ms,
             stable_until_ms: None,
             lag: None,
             uncommitted_topics: BTreeSet::new(),
             unassigned: BTreeSet::new(),
+            first_fetches: BTreeMap::new(),
             lag_history: TimeSeriesRing::new(SAMPLE_MS, SAMPLES),
             rebalances: Arc::default(),
             owners: Arc::new(partition_owners(snapshot)),
@@ -664,10 +667,14 @@ impl ObservedGroup {
         let verdict_can_expire = (self.is_stuck || self.is_lag_growing)
             && context.offsets_reported_ms(&snapshot.group).is_some();
         // The wait of a member's records grows with time alone.
-        let awaits_commit = self.owners.keys().any(|key| {
-            !self.histories.contains_key(key)
-                || self.commits.get(key).is_some_and(|commits| commits.waited_ms(at_ms) > 0)
-        });
+        let records_wait = || self.commits.values().any(|one| one.waiting_since_ms().is_some());
+        let awaits_commit = self.is_stuck
+            || self
+                .owners
+                .keys()
+                .chain(self.commits.keys())
+                .any(|key| !self.histories.contains_key(key))
+            || (!snapshot.members.is_empty() && records_wait());
         let awaits_member = self.state == GroupState::Stable && !self.unassigned.is_empty();
         if verdict_can_expire || awaits_commit || awaits_member {
             return false;
@@ -741,7 +748,7 @@ impl ObservedGroup {
                 * size_of::<(TopicAndPartition, commits::CommitHistory)>()
             + self.lag_history.memory_bytes()
             + members * MEMBER_BYTES
-            + (offsets * 3 + self.unassigned.len()) * ENTRY_BYTES
+            + (offsets * 3 + self.unassigned.len() + self.first_fetches.len()) * ENTRY_BYTES
             + rebalances
     }
 
@@ -755,9 +762,8 @@ impl ObservedGroup {
         at_ms: u64,
         context: &dyn ObservedGroupLookups,
     ) {
-        // A new coordinator can lack the last commits, so the same offsets may be new ones.
         if std::mem::take(&mut self.is_unloaded) || self.coordinator != broker {
-            self.commits.values_mut().for_each(commits::CommitHistory::restart_wait);
+            self.loaded_ms = at_ms;
         }
 
         if self.coordinator != broker {
@@ -774,6 +780,9 @@ impl ObservedGroup {
         }
 
         let state = group_state(snapshot);
+        if !each_committed_offset(&self.snapshot).eq(each_committed_offset(snapshot)) {
+            self.committed_ms = at_ms;
+        }
         // An attached cluster reports the offsets of a group later than its state.
         if state != self.state
             || (!self.snapshot.offsets.is_empty() && self.snapshot.offsets != snapshot.offsets)
@@ -800,7 +809,7 @@ impl ObservedGroup {
             self.snapshot = Arc::new(snapshot.clone());
         }
         if matches!(state, GroupState::Stable | GroupState::Empty) {
-            self.finish_rebalance();
+            self.finish_rebalance(at_ms);
         }
 
         match context.offsets_reported_ms(&snapshot.group) {
@@ -828,7 +837,7 @@ impl ObservedGroup {
     }
 
     /// The group is stable or empty: sets the effect of its last rebalance.
-    fn finish_rebalance(&mut self) {
+    fn finish_rebalance(&mut self, at_ms: u64) {
         let owners = partition_owners(&self.snapshot);
         let since_ms = self.since_ms;
         let members = self.snapshot.members.len();
@@ -843,8 +852,10 @@ impl ObservedGroup {
             last.effect = Some(RebalanceOutcome { took_ms, moved: moved + left, members });
         }
 
+        if moved > 0 {
+            self.commits.values_mut().for_each(|commits| commits.on_new_owners(at_ms));
+        }
         if *self.owners != owners {
-            self.commits.values_mut().for_each(commits::CommitHistory::restart_wait);
             self.owners = Arc::new(owners);
         }
     }
@@ -878,7 +889,7 @@ impl ObservedGroup {
             state: self.current_state(context),
             members: Measured::Current(self.snapshot.members.len() as u64),
             lag: self.current_lag(context),
-            is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
+            is_stuck: self.is_stuck && self.current_state(context) != GroupState::NoCoordinator,
             lag_history: self.lag_history.downsample_latest(window_ms, samples.max(1), highest),
         }
     }
@@ -891,14 +902,17 @@ impl ObservedGroup {
         members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
 
         // Its partitions are those with a committed offset, those that a member has or will get,
-        // and those with records that no member reads.
+        // and those with records that no member reads now.
         let committed = each_committed_offset(&self.snapshot)
             .map(|(topic, partition, _)| PartitionName { topic: Arc::clone(topic), partition });
         let read = members
             .iter()
             .flat_map(|member| member.owns.iter().chain(&member.pending_assignment).cloned());
-        let unread =
-            self.unassigned.iter().map(|(topic, number)| PartitionName::new(topic, *number));
+        let stalled_ms =
+            |key: &TopicAndPartition| if self.is_stuck { self.overdue_ms(key) } else { 0 };
+        let stalled = self.commits.keys().filter(|key| stalled_ms(key) > 0);
+        let unread = self.unassigned.iter().chain(stalled);
+        let unread = unread.map(|(topic, number)| PartitionName::new(topic, *number));
         let names: BTreeSet<PartitionName> = committed.chain(read).chain(unread).collect();
         let partition = |name: PartitionName| {
             let offsets = self.snapshot.offsets.get(&name.topic);
@@ -917,7 +931,7 @@ impl ObservedGroup {
                 owner: members.iter().position(|member| member.owns.contains(&name)),
                 follower: None,
                 age_ms: age_ms.unwrap_or_default(),
-                stalled_ms: self.overdue_ms(&(Arc::clone(&name.topic), name.partition)),
+                stalled_ms: stalled_ms(&(Arc::clone(&name.topic), name.partition)),
                 lag_history: self.partition_lag_history(&name, samples),
                 committed,
                 end: match end {

@@ -270,7 +270,7 @@ impl ObservedGroup {
             _ if self.is_idle(now_ms) => GroupLagTrend::Idle,
             _ if self.deleted_unread > 0 => GroupLagTrend::RecordsDeleted,
             _ if self.is_lag_growing => GroupLagTrend::Grows,
-            _ if self.is_stuck && self.state == GroupState::Stable => GroupLagTrend::Stuck,
+            _ if self.is_stuck => GroupLagTrend::Stuck,
             Some(0) if has_no_consumer && !self.unassigned.is_empty() => GroupLagTrend::NoMember,
             None | Some(0) if has_no_consumer => GroupLagTrend::Idle,
             _ if has_no_consumer => GroupLagTrend::NoMember,

@@ -274,9 +274,9 @@ fn trends_by_second(committed: impl Fn(i64) -> Option<i64>) -> Vec<GroupLagTrend
         let at_ms = second.unsigned_abs() * 1_000;
         groups.apply_snapshots(BrokerId(1), at_ms, &[snapshot], None, &context);
         let view = groups.view(&request(), &context);
-        let is_stalled = !view.detail.expect("the first one").stalled_partitions(at_ms).is_empty();
+        let is_stalled = view.detail.expect("the first one").stuck_summary(at_ms).is_some();
         assert_eq!(is_stalled, view.rows[0].is_stuck, "the list shows it too");
-        assert_eq!(is_stalled, groups.longest_stuck(at_ms, &context).is_some());
+        assert_eq!(is_stalled, groups.stuck_groups(&context).next().is_some());
         groups.summaries(1, GroupSummaryOrder::default(), at_ms, &context).rows[0].trend
     };
     (0..480).map(trend_at).collect()

@@ -34,6 +34,8 @@ pub struct UncommittedPartitions {
     waiting: Vec<PartitionArg>,
     /// Those of them that no member reads, unless the group rebalances.
     unassigned: BTreeSet<TopicAndPartition>,
+    /// Where members have begun to read the others, if the group has no commit at all.
+    first_fetches: BTreeMap<TopicAndPartition, i64>,
     /// A member has begun after the last record of a partition.
     has_begun_at_end: bool,
 }
@@ -72,7 +74,7 @@ impl UncommittedPartitions {
                     break;
                 };
                 let owner = owners.get(&(topic, number));
-                let start_offset = || match owner {
+                let start_offset = LazyCell::new(|| match owner {
                     Some(owner) => {
                         let client = MemberClient::of(owner);
                         traffic().start_offset(
@@ -84,15 +86,19 @@ impl UncommittedPartitions {
                         )
                     }
                     None => former?.start_offset(&group.group, partition, &traffic),
-                };
+                });
 
-                match LagWithoutCommit::of(offsets, start_offset) {
+                match LagWithoutCommit::of(offsets, || *start_offset) {
                     LagWithoutCommit::NoRecords => {}
                     LagWithoutCommit::BegunAtEnd => found.has_begun_at_end = true,
                     LagWithoutCommit::Unknown => {
                         found.waiting.push(PartitionArg { topic: topic.into(), partition: number });
                         if is_settled && owner.is_none() {
                             found.unassigned.insert((topic.into(), number));
+                        } else if group.offsets.is_empty()
+                            && let Some(offset) = *start_offset
+                        {
+                            found.first_fetches.insert((topic.into(), number), offset);
                         }
                     }
                 }
@@ -170,14 +176,19 @@ impl ObservedGroups {
         let topics = found.topics();
         // Recorded states share a group until it changes.
         if let Some(known) = self.known.get_mut(name)
-            && (known.uncommitted_topics != topics || known.unassigned != found.unassigned)
+            && (known.uncommitted_topics != topics
+                || known.unassigned != found.unassigned
+                || known.first_fetches != found.first_fetches)
         {
             let known = Arc::make_mut(known);
             known.uncommitted_topics = topics;
+            known.first_fetches.clone_from(&found.first_fetches);
 
             // A member that gets such a partition may begin at its end.
             for partition in known.unassigned.difference(&found.unassigned) {
-                known.commits.remove(partition);
+                if known.commits.get(partition).is_some_and(|commits| commits.began_unassigned) {
+                    known.commits.remove(partition);
+                }
             }
             known.unassigned.clone_from(&found.unassigned);
         }

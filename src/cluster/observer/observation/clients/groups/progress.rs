@@ -1,0 +1,233 @@
+//! Whether a group advances: how long records have waited for a commit that was possible.
+//!
+//! Invariant: the verdict depends neither on the group's state nor on new writes, so it lasts until
+//! a commit moves.
+//!
+//! Not here: the wait in one partition (`commits`), and its cause (`diagnosis/lag`).
+
+use super::commits::{CommitHistory, CommitSample, commit_timeout_ms};
+use super::lag::LagSample;
+use super::{
+    ObservedGroup, ObservedGroupLookups, ObservedGroups, REBALANCES_MIN, REBALANCES_WINDOW_MS,
+    TopicAndPartition,
+};
+use crate::pipelines::client_traffic::ObservedClientTraffic;
+use kafkarium_view::{GroupRebalance, GroupState, STUCK_AFTER_MS, StuckGroup};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl ObservedGroups {
+    /// The groups that make no progress, by name and without their causes.
+    pub(crate) fn stuck_groups<'a>(
+        &'a self,
+        context: &'a dyn ObservedGroupLookups,
+    ) -> impl Iterator<Item = StuckGroup> {
+        self.known.values().filter(|known| known.is_stuck).filter_map(|known| {
+            let stuck = known.detail(1, context).stuck_summary(context.now_ms())?;
+            if stuck.behind > 0 {
+                return Some(stuck);
+            }
+
+            // Before a first commit there is no lag.
+            let overdue = known.commits.iter().filter(|(key, _)| known.overdue_ms(key) > 0);
+            let behind = overdue.map(|(_, commits)| commits.waiting_records().unsigned_abs()).sum();
+            Some(StuckGroup { behind, ..stuck })
+        })
+    }
+
+    /// Notes the isolation level of a group's members, if their fetches show it.
+    pub(crate) fn observe_isolation(&mut self, name: &str, traffic: &ObservedClientTraffic) {
+        // Recorded states share a group until it changes.
+        if let Some(known) = self.known.get_mut(name)
+            && let Some(reads_uncommitted) = traffic.reads_uncommitted(&known.snapshot.members)
+            && known.reads_uncommitted != reads_uncommitted
+        {
+            Arc::make_mut(known).reads_uncommitted = reads_uncommitted;
+        }
+    }
+
+    pub(crate) fn reads_uncommitted(&self, name: &str) -> bool {
+        self.known.get(name).is_some_and(|known| known.reads_uncommitted)
+    }
+
+    /// The groups with members whose records wait, and whose commit interval is not known yet, each
+    /// with the number of these records.
+    pub(crate) fn without_commit_interval(&self) -> impl Iterator<Item = (Arc<str>, u64)> {
+        let unknown = self.known.iter().filter(|(_, known)| {
+            let has_waited =
+                |one: &CommitHistory| one.waited_ms(known.checked_at_ms()) >= STUCK_AFTER_MS;
+            known.commit_interval_ms.is_none()
+                && !known.snapshot.members.is_empty()
+                && !known.is_stuck
+                && !known.is_lag_growing
+                && known.commits.values().any(has_waited)
+        });
+        unknown.map(|(name, known)| (Arc::clone(name), known.waiting_records()))
+    }
+}
+
+impl ObservedGroup {
+    /// Samples the commits in the partitions that it reads, with or without a committed offset.
+    pub(super) fn sample_commits(
+        &mut self,
+        at_ms: u64,
+        samples: &[(TopicAndPartition, LagSample)],
+        context: &dyn ObservedGroupLookups,
+    ) {
+        let reported_offset = |(topic, number): &TopicAndPartition| {
+            Some(self.snapshot.offsets.get(topic)?.get(number)?.offset)
+        };
+        let coordinated_ms =
+            self.loaded_ms.max(context.coordinated_since_ms(self.snapshot.partition));
+        let is_regular =
+            matches!(self.state, GroupState::Stable | GroupState::Empty) && at_ms > self.since_ms;
+        let regular_since_ms = is_regular.then_some(self.since_ms.max(coordinated_ms));
+        let has_unlisted_consumer =
+            self.snapshot.members.is_empty() && self.commits_without_members(at_ms);
+
+        let mut sampled = BTreeMap::new();
+        let mut add = |partition: &TopicAndPartition, committed: Option<i64>, end: i64| {
+            let (topic, number) = partition;
+            let mut history = self.commits.get(partition).copied().unwrap_or_else(|| {
+                // Without a member, no consumer can have begun at the end.
+                let is_unread = self.unassigned.contains(partition);
+                let first = if is_unread { context.log_start(topic, *number) } else { None };
+                let mut history = CommitHistory::new(committed, first.unwrap_or(end));
+                history.began_unassigned = is_unread;
+                history
+            });
+
+            // A group that has committed elsewhere may work through its partitions in turn.
+            let first_fetch = self.first_fetches.get(partition).copied().or(history.first_fetch());
+            let has_lag = committed.is_none_or(|offset| offset < end);
+            let may_commit = has_lag && (has_unlisted_consumer || self.has_member_for(topic));
+            let led_ms = if may_commit { context.led_since_ms(topic, *number) } else { None };
+            history.sample(CommitSample {
+                at_ms,
+                committed,
+                end,
+                first_fetch: if self.snapshot.offsets.is_empty() { first_fetch } else { None },
+                transactional_end: context.transactional_end(topic, *number),
+                open_transaction_offset: if has_lag && !self.reads_uncommitted {
+                    context.open_transaction_offset(topic, *number)
+                } else {
+                    None
+                },
+                can_commit_since_ms: led_ms.map(|led_ms| led_ms.max(coordinated_ms)),
+                regular_since_ms,
+            });
+            sampled.insert(partition.clone(), history);
+        };
+
+        for (partition, sample) in
+            samples.iter().filter(|((topic, _), _)| self.is_subscribed_to(topic))
+        {
+            // An attached cluster can report a commit before the end that it has reached. The
+            // position would show two commits then.
+            let committed = reported_offset(partition).unwrap_or(sample.position());
+            add(partition, Some(committed), sample.end);
+        }
+
+        // An attached cluster reports the offsets of a group later than its members.
+        let knows_offsets = !self.is_share_group() && self.measured_ms != Some(0);
+        let mut read = Vec::from_iter(self.owners.keys());
+        match self.state {
+            GroupState::Stable => read.extend(&self.unassigned),
+            GroupState::Empty if at_ms >= self.since_ms + REBALANCES_WINDOW_MS => {}
+            // A wait for a first commit continues while the members come and go.
+            _ => {
+                let uncommitted = self.commits.iter().filter(|(_, one)| !one.has_committed());
+                let keys = uncommitted.map(|(key, _)| key);
+                read.extend(keys.filter(|key| !self.owners.contains_key(key)));
+            }
+        }
+        for partition @ (topic, number) in read {
+            if knows_offsets
+                && reported_offset(partition).is_none()
+                && let Some(end) = context.high_watermark(topic, *number)
+            {
+                add(partition, None, end);
+            }
+        }
+
+        self.commits = sampled;
+    }
+
+    /// Whether a member reads a topic, or is about to.
+    fn has_member_for(&self, topic: &Arc<str>) -> bool {
+        let members = &self.snapshot.members;
+        if !self.owners.is_empty() {
+            return !members.is_empty() && self.is_subscribed_to(topic);
+        }
+
+        // Not every cluster reports the subscriptions during a rebalance.
+        let is_rebalancing = self.state != GroupState::Stable;
+        members.iter().any(|member| {
+            member.subscribes.contains(topic) || (is_rebalancing && member.subscribes.is_empty())
+        })
+    }
+
+    /// Decides whether the group is stuck.
+    pub(super) fn judge_progress(&mut self, at_ms: u64) {
+        let loop_start_ms = self.rebalance_loop_start_ms(at_ms);
+        let mut is_in_loop = false;
+        for commits in self.commits.values_mut() {
+            if commits.waiting_since_ms().is_some_and(|since_ms| Some(since_ms) <= loop_start_ms) {
+                commits.mark_rebalance_loop();
+                is_in_loop = true;
+            }
+        }
+
+        // Members that keep leaving and joining again leave it empty for moments.
+        let is_overdue = |key: &TopicAndPartition| {
+            self.overdue_ms(key) > 0 && (is_in_loop || self.has_member_for(&key.0))
+        };
+        self.is_stuck = self.commits.keys().any(is_overdue);
+    }
+
+    /// The rebalances of the last [`REBALANCES_WINDOW_MS`], the oldest first.
+    pub(super) fn recent_rebalances(&self, at_ms: u64) -> impl Iterator<Item = &GroupRebalance> {
+        self.rebalances
+            .iter()
+            .filter(move |one| one.generation.is_some() && at_ms < one.at_ms + REBALANCES_WINDOW_MS)
+    }
+
+    /// When the first of its last [`REBALANCES_MIN`] rebalances began, if all are recent and came
+    /// after its last commit.
+    fn rebalance_loop_start_ms(&self, at_ms: u64) -> Option<u64> {
+        // The members of a share group keep reading while others join or leave.
+        if self.is_share_group() {
+            return None;
+        }
+        let since_commit = Vec::from_iter(
+            self.recent_rebalances(at_ms).filter(|one| one.at_ms > self.committed_ms),
+        );
+        let start = since_commit.iter().rev().nth(REBALANCES_MIN - 1)?;
+
+        // An application that starts or stops needs a rebalance for each of its members.
+        let earlier = self.rebalances.iter().filter(|one| one.at_ms < since_commit[0].at_ms);
+        let members_before = earlier.rev().find_map(|one| one.effect).map_or(0, |one| one.members);
+        let scaled_by = self.snapshot.members.len().abs_diff(members_before);
+        (since_commit.len() > scaled_by).then_some(start.at_ms)
+    }
+
+    /// How long records have waited for a commit, in milliseconds, rounded to whole seconds; 0 if
+    /// the group's commit interval explains that.
+    pub(super) fn overdue_ms(&self, key: &TopicAndPartition) -> u64 {
+        let Some(commits) = self.commits.get(key) else { return 0 };
+        let waited_ms = commits.waited_ms(self.checked_at_ms());
+        let timeout_ms = if commits.has_rebalance_loop() {
+            0
+        } else if self.state == GroupState::Stable && self.unassigned.contains(key) {
+            STUCK_AFTER_MS
+        } else {
+            commit_timeout_ms(commits.interval_ms().or(self.commit_interval_ms))
+        };
+        if waited_ms >= timeout_ms { (waited_ms / 1_000).max(1) * 1_000 } else { 0 }
+    }
+
+    /// The records that wait for a commit in the partitions that it reads.
+    pub(super) fn waiting_records(&self) -> u64 {
+        self.commits.values().map(|commits| commits.waiting_records().unsigned_abs()).sum()
+    }
+}
