@@ -251,6 +251,18 @@ pub fn run_with_outcome(command: &Command, transport: &mut dyn Transport) -> Opt
     run_other_command(command, transport).map(AdminOutcome::from)
 }
 
+/// The result of `topic describe`, for a caller that examines it before it replies.
+///
+/// # Errors
+/// The reply of the command that has failed.
+pub fn describe_topic(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<TopicDescription, Reply> {
+    with_retries(transport, |transport| topics::describe(name, transport))
+        .map_err(|error| error.into_reply(transport))
+}
+
 /// Runs a command other than a move or `topic`. `None`: it is no admin command.
 fn run_other_command(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
     let outcome = match command {
@@ -341,7 +353,7 @@ fn run_topic_command(
                 .map(Reply::from)
         }
         TopicCommand::Describe { name } => {
-            with_retries(transport, |transport| topics::describe(name, transport)).map(Reply::from)
+            Ok(describe_topic(name, transport).map_or_else(|failure| failure, Reply::from))
         }
 
         TopicCommand::Create { name, partitions, replicas, assignment, config, if_not_exists } => {

@@ -101,6 +101,8 @@ pub struct PartitionDescription {
     /// Both offsets are `None` if the leader does not answer.
     pub log_start_offset: Option<i64>,
     pub high_watermark: Option<i64>,
+    /// Whether the leader has answered with an error that passes, as one does that is taking over.
+    pub is_leader_unready: bool,
 }
 
 impl PartitionDescription {

@@ -167,6 +167,9 @@ pub(super) fn describe(
             offline_replicas: from_wire_broker_ids(&partition.offline_replicas),
             log_start_offset: starts.offsets.get(&number).copied(),
             high_watermark: ends.offsets.get(&number).copied(),
+            is_leader_unready: [&starts, &ends]
+                .iter()
+                .any(|listed| listed.errors.get(&number).is_some_and(|error| error.is_retriable)),
         });
     }
     Ok(TopicDescription {

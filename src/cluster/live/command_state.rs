@@ -1,5 +1,6 @@
 //! What a live cluster keeps of earlier commands.
 
+use kafkarium_cluster::execute::AwaitedMetadata;
 use kafkarium_faults::UndoStack;
 use kafkarium_view::command_history::CommandHistoryEntry;
 
@@ -10,6 +11,7 @@ const HISTORY_MAX: usize = 10_000;
 #[derive(Debug, Default)]
 pub(crate) struct LiveCommandState {
     pub undo: UndoStack,
+    pub awaited: Option<AwaitedMetadata>,
     history: Vec<CommandHistoryEntry>,
     /// How often `heal` has run.
     pub heal_count: u64,

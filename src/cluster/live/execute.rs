@@ -15,9 +15,9 @@ use crate::supervisor::is_broker_alive;
 use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
 use kafkarium_cluster::execute::{
-    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
-    ExecutedCommand, FaultEvent, HostIdentity, HostKind, ObservationTime, execute_undoable,
-    read_status, required_report_scope,
+    AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
+    ClusterCommandHost, CommandError, ExecutedCommand, FaultEvent, HostIdentity, HostKind,
+    ObservationTime, execute_undoable, read_status, required_report_scope,
 };
 use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
 use kafkarium_cluster::status::ClusterStatus;
@@ -490,6 +490,13 @@ impl ClusterCommandHost for LiveCluster {
 
     fn with_undo_stack<T>(&mut self, access: impl FnOnce(&mut UndoStack) -> T) -> T {
         access(&mut self.inner.lock_commands().undo)
+    }
+
+    fn with_awaited_metadata<T>(
+        &mut self,
+        access: impl FnOnce(&mut Option<AwaitedMetadata>) -> T,
+    ) -> T {
+        access(&mut self.inner.lock_commands().awaited)
     }
 
     fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {

@@ -12,6 +12,7 @@
 mod chaos;
 mod client_faults;
 mod demo;
+mod describe;
 mod error;
 mod faults;
 mod lifecycle;
@@ -25,6 +26,7 @@ mod xray;
 
 pub use crate::status::BrokerListCommandRow;
 pub use demo::start_demo;
+pub use describe::AwaitedMetadata;
 pub use error::{CommandError, CommandResult};
 pub use faults::FaultEvent;
 pub use lifecycle::{HostIdentity, HostKind, broker_list_reply};
@@ -254,6 +256,11 @@ pub trait ClusterCommandHost {
     /// fault by itself, because its plan injects faults too.
     fn report_fault_event(&mut self, _event: FaultEvent) {}
     fn with_undo_stack<T>(&mut self, access: impl FnOnce(&mut UndoStack) -> T) -> T;
+    /// Reads or replaces what a `wait` has left for `topic describe`.
+    fn with_awaited_metadata<T>(
+        &mut self,
+        access: impl FnOnce(&mut Option<AwaitedMetadata>) -> T,
+    ) -> T;
 
     /// The clients that commands start.
     fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_>;
@@ -343,6 +350,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         Command::Console(ConsoleCommand::Xray { partition, offset }) => {
             xray::execute_xray(host, partition.as_ref(), *offset)
         }
+        Command::Topic(TopicCommand::Describe { name }) => describe::execute_describe(host, name),
         // Requests to the brokers, and commands that the host or a fault edit has handled above.
         Command::Pause
         | Command::Run { .. }
@@ -461,6 +469,7 @@ fn execute_wait(
 
     let PredicateResult { holds, observed } = host.wait_until(predicate, within);
     if holds {
+        describe::note_awaited(host, predicate);
         return Reply::success_with_data(format!("{observed}."), json!({ "seen": observed }));
     }
     Reply::timed_out(format!("{predicate} is still false: {observed}"))

@@ -12,6 +12,7 @@ use crate::run::SimRun;
 use crate::run::observer_feed::SimObserver;
 use crate::world::World;
 use kafkarium_base::time::Instant;
+use kafkarium_cluster::execute::AwaitedMetadata;
 use kafkarium_faults::UndoStack;
 use std::sync::Arc;
 
@@ -33,6 +34,7 @@ pub(super) struct SimCheckpoint {
     run: SimRun,
     observer: Option<Box<SimObserver>>,
     undo: UndoStack,
+    awaited: Option<AwaitedMetadata>,
 }
 
 impl SimCheckpoint {
@@ -99,12 +101,13 @@ impl SimTimeline {
             self.latest_observer = self.observer.take().map(Arc::from);
         }
 
-        let SimCheckpoint { steps, next_command, run, observer, undo } = &**checkpoint;
+        let SimCheckpoint { steps, next_command, run, observer, undo, awaited } = &**checkpoint;
         self.steps = *steps;
         self.next_command = *next_command;
         self.run = run.clone();
         self.observer = observer.clone();
         self.undo = undo.clone();
+        self.awaited = awaited.clone();
         true
     }
 
@@ -130,6 +133,7 @@ impl SimTimeline {
             run: self.run.clone(),
             observer: self.observer.clone(),
             undo: self.undo.clone(),
+            awaited: self.awaited.clone(),
         }));
         if !self.has_seeded_plan() {
             self.expire_checkpoints();

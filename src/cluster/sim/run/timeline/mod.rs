@@ -24,7 +24,7 @@ use crate::world::{NodeCounts, SimStepOutcome, World};
 use checkpoints::SimCheckpoint;
 use kafkarium_base::panics::catch_expected;
 use kafkarium_base::time::Instant;
-use kafkarium_cluster::execute::ExecutedCommand;
+use kafkarium_cluster::execute::{AwaitedMetadata, ExecutedCommand};
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, Command, ConsoleCommand, Reply, resolve_selector,
 };
@@ -111,6 +111,7 @@ pub struct SimTimeline {
     /// The observer as it was when the run last left its latest moment. It knows the later events.
     latest_observer: Option<Arc<SimObserver>>,
     undo: UndoStack,
+    awaited: Option<AwaitedMetadata>,
     /// Copies of the states that a command passes through, while a caller collects them.
     intermediate: Option<intermediate::IntermediateStates>,
     /// Gets the virtual time every few steps, so that a host can show the progress of a long
@@ -137,6 +138,7 @@ impl SimTimeline {
             observer: None,
             latest_observer: None,
             undo: UndoStack::default(),
+            awaited: None,
             intermediate: None,
             on_progress: |_| {},
         }
@@ -146,6 +148,7 @@ impl SimTimeline {
     pub fn clone_without_history(&self) -> SimTimeline {
         SimTimeline {
             undo: self.undo.clone(),
+            awaited: self.awaited.clone(),
             on_progress: self.on_progress,
             ..SimTimeline::new(self.run.clone())
         }
@@ -530,6 +533,7 @@ impl SimTimeline {
     pub(crate) fn copy_for_query(&self) -> SimTimeline {
         SimTimeline {
             observer: self.observer.clone(),
+            awaited: self.awaited.clone(),
             ..SimTimeline::new(self.run.clone().into_interactive())
         }
     }

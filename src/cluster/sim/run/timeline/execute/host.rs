@@ -13,8 +13,8 @@ use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::{
-    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
-    HostIdentity, HostKind, ObservationTime,
+    AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
+    ClusterCommandHost, CommandError, HostIdentity, HostKind, ObservationTime,
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
@@ -381,6 +381,13 @@ impl ClusterCommandHost for SimTimeline {
 
     fn with_undo_stack<T>(&mut self, access: impl FnOnce(&mut UndoStack) -> T) -> T {
         access(&mut self.undo)
+    }
+
+    fn with_awaited_metadata<T>(
+        &mut self,
+        access: impl FnOnce(&mut Option<AwaitedMetadata>) -> T,
+    ) -> T {
+        access(&mut self.awaited)
     }
 
     fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {

@@ -610,3 +610,58 @@ fn a_topic_and_the_first_group_can_be_created_after_a_controlled_shutdown() {
         wait members billing = 1 --within 10s",
     );
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_description_agrees_with_the_wait_before_it() {
+    let script = "topic create orders --assignment 1:2:3
+        wait leader orders-0 = 1
+        topic describe orders => leader 1 · epoch 0 · isr 1,2,3 · replicas 1,2,3 · offsets 0 to 0
+        topic create payments --assignment 1:3:2
+        produce orders --count 10
+        kill 1
+        wait leader orders-0 = 2
+        topic describe orders => leader 2 · epoch 1 · isr 2,3 · replicas 1,2,3 · offsets 0 to 10
+        topic describe payments-0 => leader 3 · epoch 1 · isr 2,3 · replicas 1,3,2 · offsets 0 to 0
+        start 1
+        wait isr orders-0 = 1,2,3
+        topic describe orders => isr 2,3,1 · replicas 1,2,3 · offsets 0 to 10
+        reassign start orders-0 --to 2,1
+        wait replicas orders-0 = 2,1
+        topic describe orders => replicas 2,1 · offsets 0 to 10
+        wait under-replicated = 0
+        kill 2
+        wait epoch orders-0 >= 3
+        topic describe orders => leader 1 · epoch 3";
+    for seed in 1..=40 {
+        run_script(seed, script);
+    }
+}
+
+#[test]
+fn a_description_does_not_name_the_leader_that_a_wait_has_found_dead() {
+    let script = "topic create orders --assignment 2
+        wait leader orders-0 = 2
+        kill 2
+        wait leader orders-0 = none
+        topic describe orders => leader none";
+    run_script(1, script);
+}
+
+#[test]
+fn a_description_that_is_right_takes_no_more_time_after_a_wait() {
+    let end_after = |check: &str| {
+        let mut timeline = SimTimeline::new(SimRun::interactive(1, 3));
+        let script = format!(
+            "topic create orders --assignment 2:3:1
+            pass 1s
+            {check} leader orders-0 = 2
+            topic describe orders
+            kill 2
+            topic describe orders => leader 2"
+        );
+        run_script_in(&mut timeline, &script);
+        timeline.now()
+    };
+    assert_eq!(end_after("wait"), end_after("expect"));
+}
