@@ -22,6 +22,11 @@ use kafkarium_workload::consumers::RateLimitedConsumer;
 use kafkarium_workload::demo::DemoScope;
 use kafkarium_workload::job::{CollectorLimit, ConsumeJobOptions};
 use kafkarium_workload::{DEMO, LoadRecordSource};
+use std::time::Duration;
+
+/// How long `consume stop` waits for members of share groups to leave: a few times as long as a
+/// leader holds a fetch.
+const SHARE_LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl WorkloadTasks {
     /// The clients that run now. The first call starts the audit of their records.
@@ -124,6 +129,13 @@ impl WorkloadLauncher for &WorkloadTasks {
         });
         let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
         names.iter().for_each(|name| readers[name].leave());
+        drop(readers);
+
+        // A record that a last fetch acquires is released again, but that counts as a delivery.
+        self.wait_while_any_consumer(
+            BackgroundConsumerTask::is_leaving_share_group,
+            SHARE_LEAVE_TIMEOUT,
+        );
         names
     }
 

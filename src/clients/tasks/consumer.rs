@@ -99,6 +99,11 @@ impl BackgroundConsumerTask {
         !self.task.is_finished() && self.control.borrow().should_leave
     }
 
+    /// The same for a member of a share group, whose last fetch still acquires new records.
+    pub(super) fn is_leaving_share_group(&self) -> bool {
+        self.is_share_member && self.is_leaving()
+    }
+
     pub(crate) fn leave(&self) {
         self.control
             .send_modify(|control| (control.should_leave, control.is_paused) = (true, false));
@@ -166,12 +171,17 @@ async fn run_consumer(
             changed = control_receiver.changed(), if !is_leaving => if changed.is_err() { return },
         }
 
-        let now = Instant::from_millis(driver.now_ms());
-        driver.client.process_due_records(
-            now,
-            &mut lock_ignoring_poison(&shared.ledger),
-            &mut |_| {},
-        );
+        // The fetch that was in flight at the stop can bring later records. Leaving releases them.
+        let releases_records =
+            driver.client.is_share_member() && control_receiver.borrow().should_leave;
+        if !releases_records {
+            let now = Instant::from_millis(driver.now_ms());
+            driver.client.process_due_records(
+                now,
+                &mut lock_ignoring_poison(&shared.ledger),
+                &mut |_| {},
+            );
+        }
         generation.send_replace(driver.client.generation());
     }
 }

@@ -253,13 +253,17 @@ impl WorkloadTasks {
         if self.stop_load(Some(DEMO)).is_empty() {
             return;
         }
+        self.wait_while_any_consumer(BackgroundConsumerTask::is_leaving, LEAVE_TIMEOUT);
+    }
 
-        let is_leaving = || {
-            let consumers = lock_ignoring_poison(&self.shared.consumers);
-            consumers.values().any(BackgroundConsumerTask::is_leaving)
-        };
+    fn wait_while_any_consumer(
+        &self,
+        condition: fn(&BackgroundConsumerTask) -> bool,
+        timeout: Duration,
+    ) {
+        let holds = || lock_ignoring_poison(&self.shared.consumers).values().any(condition);
         let started = Instant::now();
-        while is_leaving() && started.elapsed() < LEAVE_TIMEOUT {
+        while holds() && started.elapsed() < timeout {
             std::thread::sleep(LEAVE_POLL_INTERVAL);
         }
     }

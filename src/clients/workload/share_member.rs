@@ -47,6 +47,12 @@ impl AdaptiveRecordLimit {
         }
         self.records
     }
+
+    /// Doubles the limit after a response whose records the leader has left out. They count towards
+    /// the limit, so a small one would need many requests for a long aborted transaction.
+    fn double(&mut self) {
+        self.records = (2 * self.records).min(MAX_RECORDS);
+    }
 }
 
 /// A member of a share group that processes records in order and acknowledges each.
@@ -108,6 +114,13 @@ impl WorkloadShareConsumer {
     /// See [`ShareConsumer::enable_end_confirmation`].
     pub(crate) fn enable_end_confirmation(&mut self) {
         self.consumer.enable_end_confirmation();
+    }
+
+    /// How many responses may have passed aborted records. Each of those passes an offset at least,
+    /// so a leader that never waits does not keep the number rising.
+    pub(crate) fn skipping_response_count(&self) -> u64 {
+        let ends = self.end_offsets.values().map(|end| end.unsigned_abs());
+        self.consumer.early_response_count().min(ends.fold(0, u64::saturating_add))
     }
 
     /// Whether it has held a record for longer than its lock, so that the record comes again.
@@ -259,14 +272,16 @@ impl Client for WorkloadShareConsumer {
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
+        let early_before = self.consumer.early_response_count();
         self.consumer.on_result(now_ms, call, result);
         self.collect_ack_results();
 
-        // The records of a fast output are gone before the next poll.
-        if let Some(limit) = &mut self.record_limit
-            && !self.consumer.unacknowledged_ranges().is_empty()
-        {
+        let Some(limit) = &mut self.record_limit else { return };
+        if !self.consumer.unacknowledged_ranges().is_empty() {
+            // The records of a fast output are gone before the next poll.
             limit.update(now_ms, true);
+        } else if self.consumer.early_response_count() > early_before {
+            limit.double();
         }
     }
 

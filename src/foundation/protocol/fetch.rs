@@ -388,7 +388,7 @@ fn partition_from_wire(
 
 /// The complete batches, because a broker may cut the last one at the size limit (Kafka's does).
 /// An invalid batch ends them, and concerns no other partition of the response.
-fn parse_complete_batches(bytes: &Bytes) -> (Vec<Batch>, Option<BatchError>) {
+pub fn parse_complete_batches(bytes: &Bytes) -> (Vec<Batch>, Option<BatchError>) {
     let mut batches = Vec::new();
     let mut at = 0;
     while at < bytes.len() {

@@ -212,3 +212,15 @@ fn a_share_group_is_not_at_its_end_while_the_leader_cannot_read_its_state() {
     let ended = Ended::from(member.wait_output());
     assert_eq!((ended.code, ended.stdout.lines().count()), (Some(0), 49), "{}", ended.stderr);
 }
+
+#[test]
+fn a_stopped_member_of_a_share_group_takes_no_later_records() {
+    let shell = shell_with_jobs("");
+    shell.0.ctl(&format!("{SHARE_READ} --name worker"));
+    shell.0.ctl("wait acknowledged crew = 200 --within 60s");
+
+    shell.0.ctl("consume stop worker");
+    shell.0.ctl("produce jobs --count 3");
+    shell.0.ctl("wait members crew = 0 --within 60s");
+    assert_eq!(shell.run(SHARE_READ, "").stdout.lines().count(), 3);
+}

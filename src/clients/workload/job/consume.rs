@@ -296,6 +296,8 @@ pub struct ConsumeJob<K> {
     stall: StallTimer,
     /// Whether it has ended because its leaders have returned nothing.
     pub(super) has_stalled: bool,
+    /// The responses of a share group's leaders that have passed aborted records.
+    skipping_responses: u64,
     scanned: u64,
     selected: u64,
     /// The partitions that are not read to their ends, with their positions.
@@ -350,6 +352,7 @@ impl<K: RecordSink> ConsumeJob<K> {
             options,
             stall: StallTimer::default(),
             has_stalled: false,
+            skipping_responses: 0,
             scanned: 0,
             selected: 0,
             unfinished: Vec::new(),
@@ -581,7 +584,8 @@ impl<K: RecordSink> ConsumeJob<K> {
         let has_records = self.scanned > scanned_before;
         let is_share_member = matches!(self.consumer, AnyConsumer::Share(_));
         let unfinished = self.find_unfinished();
-        let has_progress = unfinished != self.unfinished
+        let has_progress = self.has_skipped_records()
+            || unfinished != self.unfinished
             || self.sink_state != SinkState::Ready
             || (has_records && (is_share_member || self.options.until == ReadUntil::Idle));
         self.unfinished = unfinished;
@@ -598,6 +602,13 @@ impl<K: RecordSink> ConsumeJob<K> {
             ReadUntil::Interrupted => Continue(()),
             ReadUntil::Count { count, timeout } => self.check_count(now, count, timeout),
         }
+    }
+
+    /// Whether the leaders of a share group have passed aborted records since the last call.
+    fn has_skipped_records(&mut self) -> bool {
+        let AnyConsumer::Share(member) = &self.consumer else { return false };
+        let count = member.skipping_response_count();
+        std::mem::replace(&mut self.skipping_responses, count) < count
     }
 
     /// Decides between offsets and times once the end offsets are known, and starts the consumer.

@@ -12,6 +12,8 @@
 
 mod renewal;
 mod responses;
+#[cfg(test)]
+mod tests;
 
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
@@ -40,6 +42,11 @@ const MIN_BYTES: i32 = 1;
 const MAX_BYTES: i32 = 1 << 20;
 /// After this many responses without records there are none.
 const EMPTY_RESPONSES_MAX: u32 = 3;
+/// A member that confirms the end lets a leader wait for at least this many round trips, so that a
+/// response that was held differs from one that has only travelled.
+const WAIT_ROUND_TRIPS: u32 = 2;
+/// The longest round trip that counts for that, in milliseconds.
+const ROUND_TRIP_MAX_MS: u32 = 2_000;
 /// The acquire mode in which `max_records` is exact, also within a batch (KIP-1206).
 const RECORD_LIMIT_MODE: i64 = 1;
 /// The epoch that ends a session or a membership.
@@ -125,13 +132,18 @@ type PendingShareAck = (AcquiredOffsetRange, AcknowledgeType);
 enum ShareConsumerRequestKind {
     Coordinator,
     Metadata,
-    Heartbeat(i32),
+    Heartbeat {
+        epoch: i32,
+        requested_ms: u64,
+    },
     /// To a leader in a session, with acknowledgements.
     Session {
         broker: BrokerId,
         session: u64,
         acks: Vec<PendingShareAck>,
         requested_ms: u64,
+        /// How long the leader may hold the response, in milliseconds.
+        max_wait_ms: u32,
         /// Whether the request ends the session.
         ends: bool,
     },
@@ -150,7 +162,7 @@ struct ShareConsumerSession {
     served: BTreeSet<TopicPartition>,
     /// No lock is renewed before this time, because the leader has refused that.
     renew_not_before_ms: u64,
-    /// The number of consecutive responses without records, errors and throttle.
+    /// The number of consecutive responses without records, errors and throttle that count towards the end.
     empty_responses: u32,
 }
 
@@ -199,8 +211,13 @@ pub struct ShareConsumer {
     /// Whether it acquires no more than `max_records`, and renews the locks of the records that it
     /// holds. Brokers support both from Kafka 4.2 on.
     renews_locks: bool,
-    /// Whether empty responses count only for partitions that their leader has served.
+    /// Whether empty responses count only if their leader has held them, and only for partitions
+    /// that it has served.
     confirms_end: bool,
+    /// The number of empty responses that were not held.
+    early_responses: u64,
+    /// The shortest time that a heartbeat has taken, in milliseconds.
+    round_trip_ms: Option<u32>,
     /// The brokers that can renew locks.
     renewing_brokers: BTreeSet<BrokerId>,
     /// How long a lock lasts, by the last response that states it, in milliseconds.
@@ -238,6 +255,8 @@ impl ShareConsumer {
             refusal: None,
             renews_locks: false,
             confirms_end: false,
+            early_responses: 0,
+            round_trip_ms: None,
             renewing_brokers: BTreeSet::new(),
             lock_ms: 0,
         }
@@ -277,9 +296,25 @@ impl ShareConsumer {
     }
 
     /// Makes it [drained](ShareConsumer::is_drained) only once each leader has shown that it serves
-    /// its partitions. That can take further sessions.
+    /// its partitions, and has waited in vain for records. That can take further sessions.
     pub fn enable_end_confirmation(&mut self) {
         self.confirms_end = true;
+    }
+
+    /// How often a leader has answered at once and without records, as Kafka does while it passes
+    /// aborted ones. Only a member that confirms the end counts that.
+    pub fn early_response_count(&self) -> u64 {
+        self.early_responses
+    }
+
+    /// How long a leader may hold the next fetch, in milliseconds.
+    fn max_wait_ms(&self) -> u32 {
+        match self.round_trip_ms {
+            Some(round_trip_ms) if self.confirms_end => {
+                self.options.max_wait_ms.max(WAIT_ROUND_TRIPS * round_trip_ms)
+            }
+            _ => self.options.max_wait_ms,
+        }
     }
 
     /// Whether it has no partitions, and the heartbeat that can bring the first ones is not due.
@@ -408,7 +443,7 @@ impl ShareConsumer {
         pending: ShareConsumerRequestKind,
     ) {
         let waits_ms = match &request {
-            Request::ShareFetch(_) => u64::from(self.options.max_wait_ms),
+            Request::ShareFetch(_) => u64::from(self.max_wait_ms()),
             _ => 0,
         };
         let timeout_ms = self.options.request_timeout_ms + waits_ms;
@@ -458,7 +493,7 @@ impl ShareConsumer {
     /// sessions have ended.
     fn send_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(coordinator) = self.coordinator else { return };
-        if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Heartbeat(_))) {
+        if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Heartbeat { .. })) {
             return;
         }
 
@@ -491,7 +526,7 @@ impl ShareConsumer {
             output,
             to,
             Request::ShareGroupHeartbeat(request),
-            ShareConsumerRequestKind::Heartbeat(epoch),
+            ShareConsumerRequestKind::Heartbeat { epoch, requested_ms: now_ms },
         );
     }
 
@@ -661,6 +696,7 @@ impl ShareConsumer {
             session: number,
             acks,
             requested_ms: now_ms,
+            max_wait_ms: 0,
             ends: is_last,
         };
         self.send_request(
@@ -714,11 +750,12 @@ impl ShareConsumer {
                 .with_topic_id(id_of(partition))
                 .with_partitions(vec![partition.partition])
         });
+        let max_wait_ms = self.max_wait_ms();
         let mut request = ShareFetchRequest::default()
             .with_group_id(Some(self.wire_group_id()))
             .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(session.epoch)
-            .with_max_wait_ms(i32::try_from(self.options.max_wait_ms).unwrap_or(i32::MAX))
+            .with_max_wait_ms(i32::try_from(max_wait_ms).unwrap_or(i32::MAX))
             .with_min_bytes(MIN_BYTES)
             .with_max_bytes(MAX_BYTES)
             .with_max_records(self.options.max_records)
@@ -749,6 +786,7 @@ impl ShareConsumer {
             session: session.number,
             acks,
             requested_ms: now_ms,
+            max_wait_ms,
             ends: false,
         };
         self.send_request(
@@ -928,11 +966,16 @@ impl Client for ShareConsumer {
                 }
                 None => self.metadata_at_ms = Some(now_ms + RETRY_BACKOFF_MS),
             },
-            ShareConsumerRequestKind::Heartbeat(epoch) => {
+            ShareConsumerRequestKind::Heartbeat { epoch, requested_ms } => {
                 let response = match response {
                     Some(Response::ShareGroupHeartbeat(response)) => Some(response),
                     _ => None,
                 };
+                if response.is_some() {
+                    let took_ms = u32::try_from(now_ms - requested_ms).unwrap_or(u32::MAX);
+                    let shortest_ms = self.round_trip_ms.unwrap_or(ROUND_TRIP_MAX_MS);
+                    self.round_trip_ms = Some(shortest_ms.min(took_ms));
+                }
                 self.on_heartbeat_response(now_ms, epoch, response);
             }
             pending @ ShareConsumerRequestKind::Session { .. } => {

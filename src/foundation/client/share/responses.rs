@@ -8,15 +8,19 @@ use super::{
 };
 use crate::consumer::ConsumerRecord;
 use crate::metadata::TopicPartition;
-use crate::{ConsumerError, ReadApi};
+use crate::{ClientEnvironment, ConsumerError, ReadApi};
 use kafka_protocol::messages::ShareFetchResponse;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::fetch::parse_complete_batches;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::records;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+
+/// A leader has held a response if it arrives after this share of the fetch's waiting time.
+const HELD_PERCENT_MIN: u64 = 90;
 
 impl ShareConsumer {
     /// Handles the response to a ShareFetch or ShareAcknowledge: delivers its records, completes
@@ -28,8 +32,14 @@ impl ShareConsumer {
         pending: ShareConsumerRequestKind,
         response: Option<Response>,
     ) {
-        let ShareConsumerRequestKind::Session { broker, session: number, acks, requested_ms, ends } =
-            pending
+        let ShareConsumerRequestKind::Session {
+            broker,
+            session: number,
+            acks,
+            requested_ms,
+            max_wait_ms,
+            ends,
+        } = pending
         else {
             return;
         };
@@ -58,7 +68,8 @@ impl ShareConsumer {
                 if response.error_code == 0 {
                     self.collect_acquired_records(now_ms, broker, number, requested_ms, &response);
                 }
-                self.count_empty_response(broker, &response);
+                let held_min_ms = u64::from(max_wait_ms) * HELD_PERCENT_MIN / 100;
+                self.count_empty_response(broker, &response, now_ms >= requested_ms + held_min_ms);
                 self.find_refusal(&response);
                 (ErrorCode::from_code(response.error_code), codes)
             }
@@ -110,16 +121,25 @@ impl ShareConsumer {
     }
 
     /// Counts a response as empty if it shows that the leader has no records for the member. One
-    /// with an error or a throttle time does not.
-    fn count_empty_response(&mut self, broker: BrokerId, response: &ShareFetchResponse) {
+    /// with an error or a throttle time does not, and neither does one that the leader has not
+    /// held: Kafka answers at once if all that it has acquired belongs to aborted transactions
+    /// (`SharePartition.maybeFilterAbortedTransactionalAcquiredRecords`).
+    fn count_empty_response(
+        &mut self,
+        broker: BrokerId,
+        response: &ShareFetchResponse,
+        was_held: bool,
+    ) {
         let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
         let is_empty = response.error_code == 0
             && response.throttle_time_ms == 0
             && partitions.all(|one| one.error_code == 0 && one.acquired_records.is_empty());
+        let is_early = is_empty && self.confirms_end && !was_held;
+        self.early_responses += u64::from(is_early);
 
         if let Some(session) = self.sessions.get_mut(&broker) {
             session.empty_responses =
-                if is_empty { session.empty_responses.saturating_add(1) } else { 0 };
+                if is_empty && !is_early { session.empty_responses.saturating_add(1) } else { 0 };
         }
     }
 
@@ -163,7 +183,7 @@ impl ShareConsumer {
     }
 
     /// Delivers the offset ranges that a ShareFetch has acquired, and keeps them until they are
-    /// acknowledged. A range whose records are missing is reported as an error.
+    /// acknowledged. A range may begin, end or lie wholly in a gap of the log.
     fn collect_acquired_records(
         &mut self,
         now_ms: u64,
@@ -196,23 +216,18 @@ impl ShareConsumer {
                     }
                 }
 
-                let batches = fetched
-                    .records
-                    .clone()
-                    .and_then(|records| Batch::parse_all(&records).ok())
-                    .unwrap_or_default();
+                let bytes = fetched.records.clone().unwrap_or_default();
+                let (batches, _) = parse_complete_batches(&bytes);
+                let has_unread_bytes = batches.iter().map(Batch::size).sum::<usize>() < bytes.len();
                 for acquired in &fetched.acquired_records {
                     let first = acquired.first_offset;
                     let last = acquired.last_offset;
-                    let is_there = |offset: i64| {
-                        batches.iter().any(|batch| {
-                            (batch.header.base_offset..batch.header.next_offset()).contains(&offset)
-                        })
-                    };
-                    if first > last || !is_there(first) || !is_there(last) {
+                    if self.lacks_records(first..=last, &batches, has_unread_bytes) {
+                        // The range is not acknowledged, so the leader delivers it again.
                         self.errors.push(ConsumerError::other(format!(
                             "{first} to {last} of {partition} without the records"
                         )));
+                        continue;
                     }
                     if self.options.keeps_records {
                         self.store_records(&partition, first..=last, &batches);
@@ -234,6 +249,32 @@ impl ShareConsumer {
                     self.delivered.push(range);
                 }
             }
+        }
+    }
+
+    /// Whether a response should have more of an acquired range than its complete `batches`. After
+    /// them it may have bytes of a batch that is cut short or invalid.
+    fn lacks_records(
+        &self,
+        acquired: RangeInclusive<i64>,
+        batches: &[Batch],
+        has_unread_bytes: bool,
+    ) -> bool {
+        let is_in_batch = |offset: &i64| {
+            batches.iter().any(|batch| {
+                (batch.header.base_offset..batch.header.next_offset()).contains(offset)
+            })
+        };
+        let ends_after_batches =
+            batches.last().is_none_or(|batch| batch.header.next_offset() <= *acquired.end());
+
+        if acquired.is_empty() {
+            true
+        } else if self.options.environment == ClientEnvironment::Simulated {
+            // Our own brokers acquire no gaps, and the simulator checks that.
+            !is_in_batch(acquired.start()) || !is_in_batch(acquired.end())
+        } else {
+            has_unread_bytes && ends_after_batches
         }
     }
 
