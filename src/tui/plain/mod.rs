@@ -5,8 +5,9 @@
 //! ([`PlainModeReporter::report_changes`]). `terminal::session` is the loop around it.
 //!
 //! Invariants: there are no colours, borders and keys, and words replace symbols that a screen
-//! reader cannot read. There are at most `BURST` lines at once, then `LINES_PER_SECOND`; omitted
-//! lines are counted.
+//! reader cannot read. There are at most `BURST` lines at once, then `LINES_PER_SECOND`, unless
+//! the limit is removed; omitted lines are counted. An event that merges into a printed one prints
+//! the new total.
 //!
 //! Not here: input and output (`terminal::session`), and replies to queries (`sentences`).
 
@@ -32,6 +33,8 @@ const SAME_KIND_MAX: usize = 4;
 pub struct PlainModeReporter {
     /// The newest event that was printed.
     last_event: Option<u64>,
+    /// The texts of the events in the last view's timeline, by id.
+    event_texts: BTreeMap<u64, String>,
     at_ms: u64,
     chip: String,
     clock: ViewTimeMode,
@@ -39,6 +42,7 @@ pub struct PlainModeReporter {
     /// When the progress of the restart that is running was last printed, in milliseconds.
     restart_printed_ms: Option<u64>,
     limiter: PrintedLineRateLimiter,
+    is_unlimited: bool,
     /// The number of changes above the limit.
     suppressed: u64,
 }
@@ -51,10 +55,15 @@ fn ledger_counts(ledger: &LedgerView) -> LedgerCounts {
 }
 
 impl PlainModeReporter {
+    /// Prints all changes from now on, at any rate.
+    pub(crate) fn remove_rate_limit(&mut self) {
+        self.is_unlimited = true;
+    }
+
     /// Describes the cluster. Later calls of `report_changes` start from this state.
     pub fn report_summary(&mut self, view: &ClusterView) -> Vec<String> {
         let headline = headline::cluster_headline(view);
-        self.last_event = Some(newest_event_id(view));
+        self.skip_events(view);
         self.at_ms = view.at_ms;
         self.clock = view.clock;
         self.chip = headline.chip;
@@ -75,10 +84,11 @@ impl PlainModeReporter {
         let is_rewound = view.at_ms < self.at_ms;
         if is_rewound {
             changes.push((view.at_ms, "Time has gone back to this moment.".to_owned()));
-            self.last_event = Some(newest_event_id(view));
+            self.skip_events(view);
         }
         changes.extend(self.report_clock_change(view, is_rewound));
         changes.extend(self.report_new_events(view));
+        changes.extend(self.report_merged_events(view));
         changes.extend(self.report_headline_change(view));
         changes.extend(self.report_ledger_change(view));
         changes.extend(self.report_restart_progress(view));
@@ -87,21 +97,23 @@ impl PlainModeReporter {
         self.limiter.refill(now_ms);
         let mut lines = Vec::new();
         if self.suppressed > 0 && self.limiter.try_acquire() {
-            let suppressed = std::mem::take(&mut self.suppressed);
-            lines.push(format_log_line(
-                view,
-                view.at_ms,
-                &format!("{} happened too fast to list.", pluralize(suppressed, "more change")),
-            ));
+            lines.extend(self.report_suppressed(view));
         }
         for (at_ms, change) in changes {
-            if self.limiter.try_acquire() {
+            if self.is_unlimited || self.limiter.try_acquire() {
                 lines.push(format_log_line(view, at_ms, &change));
             } else {
                 self.suppressed += 1;
             }
         }
         lines
+    }
+
+    /// The line that counts the changes above the limit, if any are not counted yet.
+    pub(crate) fn report_suppressed(&mut self, view: &ClusterView) -> Option<String> {
+        let count = std::mem::take(&mut self.suppressed);
+        let text = format!("{} happened too fast to list.", pluralize(count, "more change"));
+        (count > 0).then(|| format_log_line(view, view.at_ms, &text))
     }
 
     /// Whether changes still have to be counted, even without new ones.
@@ -200,6 +212,29 @@ impl PlainModeReporter {
         lines
     }
 
+    /// The events of the last view into which the timeline has merged later ones since.
+    fn report_merged_events(&mut self, view: &ClusterView) -> Vec<(u64, String)> {
+        let before = std::mem::replace(&mut self.event_texts, event_texts(view));
+
+        let mut lines = Vec::new();
+        for event in &view.timeline.events {
+            if before.get(&event.id).is_none_or(|text| *text == event.text) {
+                continue;
+            }
+
+            // An entry of one partition describes its latest change, and any other one counts.
+            let total = if event.partition.is_some() { "" } else { ", in total" };
+            lines.push((view.at_ms, to_sentence(&format!("{}{total}", event.text))));
+        }
+        lines
+    }
+
+    /// Takes the events of a view as printed.
+    fn skip_events(&mut self, view: &ClusterView) {
+        self.last_event = Some(newest_event_id(view));
+        self.event_texts = event_texts(view);
+    }
+
     fn report_headline_change(&mut self, view: &ClusterView) -> Option<(u64, String)> {
         let headline = headline::cluster_headline(view);
         if headline.chip == self.chip {
@@ -230,6 +265,10 @@ impl PlainModeReporter {
 
 fn newest_event_id(view: &ClusterView) -> u64 {
     view.timeline.events.iter().map(|event| event.id).max().unwrap_or(0)
+}
+
+fn event_texts(view: &ClusterView) -> BTreeMap<u64, String> {
+    view.timeline.events.iter().map(|event| (event.id, event.text.clone())).collect()
 }
 
 /// A line of the log: the time, then the event.

@@ -89,6 +89,43 @@ fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
 }
 
 #[test]
+fn an_event_that_merges_into_a_printed_one_prints_the_total() {
+    let mut reporter = PlainModeReporter::default();
+    reporter.report_summary(&view(0, &[]));
+    let mut report = |at_ms, text| {
+        reporter.report_changes(&view(at_ms, &[(1, TimelineEventKind::IsrExpanded, text)]), at_ms)
+    };
+
+    assert_eq!(report(1_000, "ISR of 2 partitions grew"), ["T 1.0 s: ISR of 2 partitions grew."]);
+    assert_eq!(
+        report(2_000, "ISR of 24 partitions grew"),
+        ["T 2.0 s: ISR of 24 partitions grew, in total."]
+    );
+    assert_eq!(report(3_000, "ISR of 24 partitions grew"), [""; 0]);
+}
+
+#[test]
+fn changes_above_the_limit_are_counted_at_the_end_or_printed_without_a_limit() {
+    let print_deaths = |reporter: &mut PlainModeReporter| -> usize {
+        reporter.report_summary(&view(0, &[]));
+        let died = |id| view(id, &[(id, TimelineEventKind::BrokerDied, "a broker died")]);
+        (1..=BURST + 6).map(|id| reporter.report_changes(&died(id), 0).len()).sum()
+    };
+
+    let mut limited = PlainModeReporter::default();
+    assert_eq!(print_deaths(&mut limited) as u64, BURST);
+    assert_eq!(
+        limited.report_suppressed(&view(100, &[])).as_deref(),
+        Some("T 0.1 s: 6 more changes happened too fast to list.")
+    );
+
+    let mut unlimited = PlainModeReporter::default();
+    unlimited.remove_rate_limit();
+    assert_eq!(print_deaths(&mut unlimited) as u64, BURST + 6);
+    assert_eq!(unlimited.report_suppressed(&view(100, &[])), None);
+}
+
+#[test]
 fn a_rewind_is_printed_and_repeated_events_are_printed_again() {
     let mut reporter = PlainModeReporter::default();
     reporter.report_summary(&view(1_000, &[]));

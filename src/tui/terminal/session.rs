@@ -2,7 +2,8 @@
 //!
 //! Invariants: the next line is read only after the reply to the last one, so a script in a pipe
 //! runs in order. Replies are printed completely, changes at a limited rate
-//! ([`PlainModeReporter`]). A session with input from a pipe ends after the last reply; without any
+//! ([`PlainModeReporter`]) unless a script drives a simulation. A script fails if it neither
+//! confirms nor declines a command that asks. A session with input from a pipe ends after the last reply; without any
 //! input it runs until a signal.
 //!
 //! Not here: the texts.
@@ -245,6 +246,10 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         is_ending: &AtomicBool,
     ) -> io::Result<()> {
         let view = self.backend.view(&ViewRequest::default());
+        if !self.is_interactive && view.host.world.is_some() {
+            // The limit counts real time, in which a script runs through simulated minutes.
+            self.reporter.remove_rate_limit();
+        }
         let summary = self.reporter.report_summary(&view);
         self.out.print_lines(&summary)?;
         self.print_incident(&view)?;
@@ -293,14 +298,20 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             }
         }
 
-        if let Some(CommandAwaitingConfirmation { line, .. }) = self.confirmation.take() {
+        if let Some(CommandAwaitingConfirmation { line, expected, .. }) = self.confirmation.take() {
             // A script has to see that the command did not run.
             self.has_failed = true;
             self.out.print_line(format!("No answer, so nothing was changed: {line}"))?;
+            if !self.is_interactive {
+                self.out.print_line(confirmation_advice(&expected))?;
+            }
         }
 
         self.print_changes(true)?;
         let view = self.backend.view(&ViewRequest::default());
+        let omitted = self.reporter.report_suppressed(&view);
+        self.out.print_lines(omitted.as_slice())?;
+
         let ledger_line = view.ledger.as_ref().map(sentences::describe_ledger);
         let loses = view.host.quit_loses.clone();
         self.out.print_lines(
@@ -353,11 +364,26 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let answer = loop {
             match lines.recv_timeout(POLL_INTERVAL) {
                 Err(RecvTimeoutError::Timeout) if !is_ending.load(Ordering::Acquire) => {}
+                Ok(line) if self.skips_as_answer(&line, &name) => {}
                 answer => break answer.ok(),
             }
         };
-        self.backend.confirm_faults(answer.is_some_and(|answer| answer == name));
+        self.backend.confirm_faults(answer.as_ref() == Some(&name));
+
+        if !self.is_interactive && answer.is_none_or(|answer| answer != name && answer != "no") {
+            return self.report_unconfirmed(&prompt.line, &name);
+        }
         Ok(())
+    }
+
+    /// Whether a question stays open after a line: in a script, after empty lines and comments.
+    fn skips_as_answer(&self, line: &str, expected: &str) -> bool {
+        !self.is_interactive && line != expected && (line.is_empty() || line.starts_with('#'))
+    }
+
+    /// Fails a script whose next line has neither confirmed nor declined a command.
+    fn report_unconfirmed(&mut self, command: &str, expected: &str) -> io::Result<()> {
+        self.report_failure(&format!("`{command}` did not run. {}", confirmation_advice(expected)))
     }
 
     fn print_incident(&mut self, view: &ClusterView) -> io::Result<()> {
@@ -417,14 +443,22 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     /// else a command of the cluster.
     fn on_line(&mut self, line: &str) -> io::Result<()> {
         let line = &*redact_line(line.trim_start_matches(':').trim());
+        if self.confirmation.as_ref().is_some_and(|open| self.skips_as_answer(line, &open.expected))
+        {
+            return Ok(());
+        }
         if let Some(pending) = self.confirmation.take() {
             if line == pending.expected {
                 return self.submit_command(&pending.line);
             }
 
             // Any other line cancels the command. Unless it only declines, it then runs as usual.
-            self.has_failed |= pending.would_fail;
-            self.out.print_line("Left as it was.")?;
+            if self.is_interactive || line == "no" {
+                self.has_failed |= pending.would_fail;
+                self.out.print_line("Left as it was.")?;
+            } else {
+                self.report_unconfirmed(&pending.line, &pending.expected)?;
+            }
             if matches!(line, "" | "no") {
                 return Ok(());
             }
@@ -740,6 +774,11 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         self.out.recorder = Some((path.to_owned(), recorder));
         Ok(())
     }
+}
+
+/// How a script confirms a command, whose question `expected` answers.
+fn confirmation_advice(expected: &str) -> String {
+    format!("To confirm it, write {expected} on the line after it.")
 }
 
 /// The subject of a `why`: `2` and `broker 2`, `orders-0`, or a group's name.

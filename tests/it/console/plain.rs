@@ -104,6 +104,24 @@ fn piped_commands_run_in_order_and_print_lines() {
 }
 
 #[test]
+fn a_script_fails_unless_it_confirms_or_declines_a_command_that_asks() {
+    let run = |after: &str| {
+        let script = format!("topic create orders\npowerloss 1\n{after}");
+        run_binary(&["up", "--sim", "--seed", "7", "--empty", "--plain"], &script)
+    };
+
+    for after in ["\n# It asks.\nyes\nexpect alive = 2\n", "\nno\nexpect alive = 3\n"] {
+        let Ended { code, stdout, .. } = run(after);
+        assert_eq!(code, Some(0), "{stdout}");
+    }
+    for after in ["expect alive = 3\n", "y\n", "quit\n", "\n# The end.\n"] {
+        let Ended { code, stdout, .. } = run(after);
+        assert_eq!(code, Some(1), "{stdout}");
+        assert!(stdout.contains("write yes on the line after it"), "{stdout}");
+    }
+}
+
+#[test]
 fn without_a_terminal_the_console_is_plain_and_ends_with_its_input() {
     let Ended { code, stdout: out, stderr } =
         run_binary(&["--port", "0", "--ephemeral", "--empty"], "brokers\n");

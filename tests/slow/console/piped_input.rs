@@ -2,6 +2,7 @@
 
 use crate::support::child_process::ChildProcess;
 use crate::support::cli::{home, run_with_stdin};
+use crate::support::runner::RunToEnd;
 use crate::support::{assert_contains, eventually, kafkarium_command};
 use std::fs::{self, File};
 use std::io::Write;
@@ -72,4 +73,16 @@ fn the_first_line_finds_the_topics_and_the_group_of_the_demo() {
     let output = ended.printed();
     assert_eq!(ended.code, Some(0), "{output}");
     assert!(!output.contains("There is no partition"), "{output}");
+}
+
+#[test]
+fn a_piped_simulation_prints_every_change() {
+    const ROUNDS: usize = 12;
+    let script = "kill 3\nwait alive = 2\nstart 3\n".repeat(ROUNDS);
+    let output = kafkarium_command(home().path())
+        .args(SIMULATED)
+        .arg("--empty")
+        .run_with_input(script)
+        .stdout;
+    assert_eq!(output.matches("Kill -9 broker 3.").count(), ROUNDS, "{output}");
 }
