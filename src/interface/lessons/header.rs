@@ -3,7 +3,8 @@
 //! It is read line by line and not as YAML, in which `title: Failover: part 1` would be an error.
 //! Editors and site generators add fields of their own, with lists and comments.
 //!
-//! Invariant: a field that is not ours is ignored, unless it is a likely mistake for one of ours.
+//! Invariants: a field that is not ours is ignored, unless it is a likely mistake for one of ours.
+//! What Markdown takes for text is a header only if all of its fields are ours.
 
 use crate::incident_parts::parse_standard_checks;
 use crate::markdown::ErrorAtLine;
@@ -13,6 +14,7 @@ use kafkarium_base::static_config::set_static_config;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_view::lesson_model::Lesson;
 use pulldown_cmark::{Event, MetadataBlockKind, Options, Parser, Tag};
+use std::ops::Range;
 use std::str::FromStr;
 
 /// The names of our fields.
@@ -53,8 +55,10 @@ const LONG_NAME_LETTERS: usize = 10;
 #[derive(Debug, Default)]
 pub(crate) struct Header {
     pub(crate) fields: Vec<HeaderField>,
-    /// The byte of the source at which the text begins; 0 without a header.
-    pub(crate) end: usize,
+    /// Its bytes in the source, with both `---`; empty without a header.
+    pub(crate) range: Range<usize>,
+    /// Our fields in a block that stays text, because it also has other ones.
+    pub(crate) unread_fields: Vec<String>,
 }
 
 /// A line such as `seed: 7`, with the indented lines and the items of a list below it.
@@ -80,9 +84,26 @@ impl Header {
         let Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), range)) =
             parser.into_offset_iter().next()
         else {
-            return Ok(Header::default());
+            return Ok(Header::read_loose(source).unwrap_or_default());
         };
+        Header::split(source, range)
+    }
 
+    /// The header that Markdown takes for text, if the source begins with one.
+    fn read_loose(source: &str) -> Option<Header> {
+        let header = Header::split(source, find_loose_block(source)?).ok()?;
+        let names = header.fields.iter().map(|field| field.name.clone());
+        let ours = Vec::from_iter(names.filter(|name| FIELDS.contains(&name.as_str())));
+
+        if !ours.is_empty() && ours.len() == header.fields.len() {
+            Some(header)
+        } else {
+            Some(Header { unread_fields: ours, ..Header::default() })
+        }
+    }
+
+    /// Divides the lines between the `---` at both ends of a range into fields.
+    fn split(source: &str, range: Range<usize>) -> Result<Header, ErrorAtLine> {
         let first_line = source[..range.start].matches('\n').count() + 1;
         let mut lines = source[range.clone()].lines().zip(first_line..).collect::<Vec<_>>();
         lines.pop();
@@ -111,7 +132,7 @@ impl Header {
             let parts = vec![value.trim().to_owned()];
             fields.push(HeaderField { name: unquote(name.trim()), line: number, indent, parts });
         }
-        Ok(Header { fields, end: range.end })
+        Ok(Header { fields, range, unread_fields: Vec::new() })
     }
 
     /// The fields with this name.
@@ -155,6 +176,31 @@ impl HeaderField {
         }
         Vec::from_iter(items.into_iter().map(|item| unquote(item.trim()))).join(separator)
     }
+}
+
+/// The first block between two `---`, if only empty lines and comments come before it. Markdown has
+/// no header after a comment, and none that begins with an empty line.
+fn find_loose_block(source: &str) -> Option<Range<usize>> {
+    let mut rest = source.trim_start();
+    while !rest.starts_with("---") {
+        let comment_end = match rest {
+            _ if rest.starts_with("<!--") => "-->",
+            _ if rest.starts_with('#') => "\n",
+            _ => return None,
+        };
+        rest = rest.split_once(comment_end)?.1.trim_start();
+    }
+
+    let start = source.len() - rest.len();
+    let mut lines = rest.split_inclusive('\n');
+    let mut end = start + lines.next().filter(|line| line.trim_end() == "---")?.len();
+    for line in lines {
+        if matches!(line.trim_end(), "---" | "...") {
+            return Some(start..end + line.trim_end().len());
+        }
+        end += line.len();
+    }
+    None
 }
 
 /// Whether the text after a colon leaves the value to the following lines.
@@ -322,6 +368,52 @@ mod tests {
             lesson.ignored_fields,
             ["tags", "date", "author", "marp", "size", "teacher", "style", "aliases"]
         );
+    }
+
+    #[test]
+    fn a_header_of_our_fields_is_read_after_empty_lines_and_comments() {
+        let text = "Text.\n```kafkarium\nrun 1s\n```\n";
+        for start in [
+            "---\n\n",
+            "---\r\n  \r\n",
+            "\n\n---\n\n# Four are needed.\n",
+            "<!-- A talk -->\n---\n",
+            "<!--\nA talk\n-->\n\n<!-- by Ann -->\n\n---\n\n",
+            "# A talk\n---\n",
+        ] {
+            let source = format!("{start}needs: 4 brokers\n\nseed: 9\n---\n{text}");
+            let lesson = parse_lesson("a.md", &source).expect(start);
+            let prose = Vec::from_iter(lesson.prose().map(|paragraph| paragraph.text()));
+            assert_eq!(
+                (lesson.brokers, lesson.seed, prose),
+                (4, 9, vec!["Text.".into()]),
+                "{start}"
+            );
+        }
+
+        let error =
+            parse_lesson("a.md", &format!("---\n\nseed: x\n---\n{text}")).expect_err("a seed");
+        assert_eq!(error.line, 3, "{error}");
+    }
+
+    #[test]
+    fn our_fields_among_others_after_an_empty_line_are_named() {
+        let lesson = lesson("\nauthor: Ann\nneeds: 4 brokers");
+        assert_eq!(lesson.brokers, 3);
+        assert!(lesson.ignored_fields[0].starts_with("needs ("), "{:?}", lesson.ignored_fields);
+    }
+
+    #[test]
+    fn text_between_two_rules_is_no_header() {
+        for between in ["Welcome.", "Note: it needs time", "seed: 9\n\nIt has grown."] {
+            let source = format!("---\n\n{between}\n\n---\n```kafkarium\nrun 1s\n```\n");
+            let lesson = parse_lesson("a.md", &source).expect(between);
+            assert!(
+                lesson
+                    .prose()
+                    .any(|text| between.ends_with(&text.text()) && !text.text().is_empty())
+            );
+        }
     }
 
     #[test]

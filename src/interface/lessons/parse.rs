@@ -145,7 +145,10 @@ fn parse_with_seed(
     let text = replace_variables(source, &variables);
 
     let options = Options::ENABLE_TABLES | Options::ENABLE_TASKLISTS;
-    let events = Parser::new_ext(&text, options).into_offset_iter().peekable();
+    // The main parser takes the header for text, so its events are left out.
+    let header_range = Header::read(&text).map_err(|(line, reason)| error_at(line, reason))?.range;
+    let events = Parser::new_ext(&text, options).into_offset_iter();
+    let events = events.filter(|(_, range)| !header_range.contains(&range.start)).peekable();
     let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
     let mut reader = LessonParser { source: &text, line_ends, events, read_plan, lesson };
     reader.parse().map_err(|(at, reason)| error_at(reader.line_number_at(at), reason))?;
@@ -372,13 +375,15 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     /// Parses the header between the `---` at the beginning.
     fn parse_header(&mut self) -> Result<(), ParseErrorAtOffset> {
         let header = Header::read(self.source).map_err(|error| self.error_at_offset(error))?;
-
-        // The main parser takes the header for text, so its events are skipped.
-        while self.events.next_if(|(_, range)| range.start < header.end).is_some() {}
-
         for field in &header.fields {
             apply_header_field(&mut self.lesson, field)
                 .map_err(|reason| self.error_at_offset((field.line, reason)))?;
+        }
+        if !header.unread_fields.is_empty() {
+            self.lesson.ignored_fields.push(format!(
+                "{} (begin the file with ---, and write a field on the next line)",
+                header.unread_fields.join(", ")
+            ));
         }
         Ok(())
     }
