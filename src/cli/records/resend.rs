@@ -17,6 +17,7 @@ use kafkarium_admin::topic_copy::{self, OffsetSpec};
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::dead_letter::ResentDeadLetterOffsets;
 use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::parse_topic_name;
 use kafkarium_command::record_filter;
 use kafkarium_command::time::LocalTimeZone;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -48,7 +49,7 @@ The command commits the sent records for a consumer group, so the next call send
 #[command(after_long_help = LONG_HELP)]
 pub(crate) struct DeadLetterResendArgs {
     /// The dead letter topic
-    #[arg(value_name = "TOPIC")]
+    #[arg(value_name = "TOPIC", value_parser = parse_topic_name)]
     topic: String,
     #[command(flatten)]
     cluster: ConnectionArgs,
@@ -57,7 +58,7 @@ pub(crate) struct DeadLetterResendArgs {
     #[arg(long = "where", value_name = "CONDITION")]
     condition: Option<String>,
     /// Send all records to this topic instead of their original topics
-    #[arg(long, value_name = "TOPIC")]
+    #[arg(long, value_name = "TOPIC", value_parser = parse_topic_name)]
     to: Option<String>,
     /// The highest number of records to send
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]

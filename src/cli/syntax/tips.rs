@@ -102,24 +102,48 @@ fn remove_guessed_deletions(error: &mut clap::Error, typed: &str) {
 }
 
 /// A sentence for the errors that clap does not explain. `wrong` is the argument that it names.
-fn advice_for(error: &clap::Error, verb: &str, wrong: &str) -> Option<&'static str> {
+fn advice_for(error: &clap::Error, verb: &str, wrong: &str) -> Option<String> {
     let other = error.get(ContextKind::PriorArg).map(ToString::to_string).unwrap_or_default();
     let names = |option| wrong.contains(option) || other.contains(option);
+    let value = error.get(ContextKind::InvalidValue).map(ToString::to_string).unwrap_or_default();
     let is_word = wrong.starts_with(|first: char| !"-%".contains(first));
 
-    Some(match (error.kind(), verb) {
-        _ if error.source().is_some_and(|cause| cause.is::<ParseIntError>()) => {
-            "write a whole number, without a unit"
+    Some(
+        match (error.kind(), verb) {
+            _ if error.source().is_some_and(|cause| cause.is::<ParseIntError>()) => {
+                "write a whole number, without a unit"
+            }
+            (ErrorKind::UnknownArgument, "produce") if is_word => {
+                "write the record after --value, or pipe it into the command"
+            }
+            (ErrorKind::UnknownArgument, "consume") if is_word => {
+                "consume reads one topic; `kafkarium sql` can read several"
+            }
+            (ErrorKind::ArgumentConflict, "consume") if names("--group") && names("--from") => {
+                kafkarium_command::GROUP_START_ADVICE
+            }
+            (_, "consume") if names("--output") || names("--from") => {
+                return kcat_offset_advice(&value);
+            }
+            _ => return None,
         }
-        (ErrorKind::UnknownArgument, "produce") if is_word => {
-            "write the record after --value, or pipe it into the command"
-        }
-        (ErrorKind::UnknownArgument, "consume") if is_word => {
-            "consume reads one topic; `kafkarium sql` can read several"
-        }
-        (ErrorKind::ArgumentConflict, "consume") if names("--group") && names("--from") => {
-            kafkarium_command::GROUP_START_ADVICE
-        }
+        .to_owned(),
+    )
+}
+
+/// The options for a value of kcat's `-o` that has no translation.
+fn kcat_offset_advice(value: &str) -> Option<String> {
+    let options = match value.split_once('@') {
+        Some(("s", time)) => format!("--from {}", time_argument(time)),
+        Some(("e", time)) => format!("--until {}", time_argument(time)),
+        None if value == "stored" => "--group GROUP".to_owned(),
         _ => return None,
-    })
+    };
+    Some(format!("try `kafkarium consume TOPIC {options}`"))
+}
+
+/// kcat's milliseconds since 1970 as a time, or an example if they are none.
+fn time_argument(epoch_ms: &str) -> String {
+    let time = epoch_ms.parse().ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    time.map_or_else(|| "5m".to_owned(), |time| time.to_string())
 }

@@ -7,6 +7,7 @@ use crate::BrokerSelector;
 use crate::command_line::CommandLine;
 use crate::documentation::{ExtendedCommandHelp, define_help};
 use crate::limits;
+use crate::parse_topic_name;
 use crate::values::{Percentage, format_duration_arg};
 use clap::{Args, Subcommand};
 use kafkarium_base::injectable::{TOPIC_APIS, injectable_apis};
@@ -74,7 +75,7 @@ pub struct FailRequestsArgs {
     #[arg(long, value_name = "CLIENT")]
     pub client: Option<String>,
     /// Only for this topic; the other topics of a request succeed
-    #[arg(long, value_name = "TOPIC")]
+    #[arg(long, value_name = "TOPIC", value_parser = parse_topic_name)]
     pub topic: Option<String>,
     /// Only at this broker
     #[arg(long, value_name = "BROKER")]

@@ -13,6 +13,7 @@ use super::record_filter::{self, RecordFilter};
 use super::records::RecordsVerb;
 use super::reply::Reply;
 use super::values::{ConsumeStartPosition, RecordRate, format_duration_arg};
+use crate::parse_topic_name;
 use crate::quote_word;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
@@ -70,6 +71,7 @@ pub enum ConsumeCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct ConsumeOptions {
     /// The topic
+    #[arg(value_parser = parse_topic_name)]
     pub topic: String,
     /// The first record: earliest, latest, an offset, -10 (the last ten of each partition), 5m (the
     /// last five minutes) or a timestamp

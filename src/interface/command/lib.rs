@@ -93,7 +93,7 @@ pub use parser::{
     CommandParseError, GROUP_START_ADVICE, parse_line, parse_words, redact_line, split_words,
 };
 pub use partition_target::PartitionTarget;
-pub use pasted_text::{describe_lookalikes, explain_pasted_text};
+pub use pasted_text::{describe_lookalikes, explain_pasted_text, parse_topic_name};
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use produce::{
@@ -319,7 +319,7 @@ pub enum Command {
     /// Spread partitions evenly over the running brokers and racks
     Spread {
         /// Topics to spread; the default is all
-        #[arg(value_name = "TOPIC")]
+        #[arg(value_name = "TOPIC", value_parser = parse_topic_name)]
         topics: Vec<String>,
         /// The throttle and batch size of the moves.
         #[command(flatten)]

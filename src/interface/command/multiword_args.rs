@@ -201,7 +201,7 @@ impl FromStr for ConfigResourceArg {
     fn from_str(text: &str) -> Result<ConfigResourceArg, String> {
         let words = split_phrase(text);
         match Vec::from_iter(words.iter().map(String::as_str)).as_slice() {
-            ["topic", name] => Ok(ConfigResourceArg::Topic((*name).to_owned())),
+            ["topic", name] => Ok(ConfigResourceArg::Topic(crate::parse_topic_name(name)?)),
             ["group", name] => Ok(ConfigResourceArg::Group((*name).to_owned())),
             ["client-metrics", name] => Ok(ConfigResourceArg::ClientMetrics((*name).to_owned())),
             ["broker", selector @ ..] => match parse_with_names(selector)? {

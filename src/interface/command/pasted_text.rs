@@ -2,7 +2,7 @@
 //! a shell, and a backslash that continues the line.
 //!
 //! Invariant: only a command that has failed to parse is examined, so these characters stay valid
-//! in names and values.
+//! in values, and in the names of groups. No topic has one, so its name fails to parse.
 
 /// Characters that look like one of the keyboard, or like nothing.
 struct Lookalike {
@@ -72,6 +72,17 @@ pub fn describe_lookalikes(command: &str) -> Option<String> {
     let described: Vec<String> =
         LOOKALIKES.iter().filter_map(|kind| kind.describe_in(command)).collect();
     (!described.is_empty()).then(|| format!("the command has {}", described.join("; and ")))
+}
+
+/// Parses the name of a topic. The brokers check the rest of Kafka's rules for it.
+///
+/// # Errors
+/// If it has a typographic character.
+pub fn parse_topic_name(name: &str) -> Result<String, String> {
+    if LOOKALIKES.iter().any(|kind| name.contains(kind.characters)) {
+        return Err(format!("`{name}` has a character that no name of a topic has"));
+    }
+    Ok(name.to_owned())
 }
 
 /// The error of a line that has failed to parse for `reason`, if pasted text can explain it.
@@ -158,6 +169,28 @@ mod tests {
 
         let words = ["produce", "t", "–value", "a"].map(str::to_owned);
         assert!(parse_words(&words).is_err_and(|error| error.to_string().contains("long dash")));
+    }
+
+    #[test]
+    fn a_zero_width_space_in_the_name_of_a_topic_is_named() {
+        for line in [
+            "topic create orders\u{200b}",
+            "topic describe orders\u{200b}",
+            "topic delete a orders\u{200b}",
+            "produce orders\u{200b} --count 1",
+            "consume orders\u{200b}",
+            "wait leader orders\u{200b}-0 = 1",
+            "wait reads orders\u{200b} = none",
+            "kill leader of orders\u{200b}-0",
+            "config describe topic orders\u{200b}",
+            "group reset billing orders\u{200b} --to earliest",
+        ] {
+            let error = error(line);
+            assert!(
+                error.contains("a zero-width space (U+200B) after `orders`"),
+                "{line}: {error}"
+            );
+        }
     }
 
     #[test]

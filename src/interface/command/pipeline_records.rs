@@ -2,6 +2,7 @@
 
 use super::command_line::CommandLine;
 use super::limits;
+use crate::parse_topic_name;
 use clap::Args;
 
 /// The default number of records to show.
@@ -14,10 +15,10 @@ pub struct ShowPipelineRecordsArgs {
     #[arg(long, requires = "name")]
     pub records: bool,
     /// Show input records of this topic only
-    #[arg(long, value_name = "TOPIC", requires = "records")]
+    #[arg(long, value_name = "TOPIC", value_parser = parse_topic_name, requires = "records")]
     pub reads: Vec<String>,
     /// Show output records of this topic only
-    #[arg(long, value_name = "TOPIC", requires = "records")]
+    #[arg(long, value_name = "TOPIC", value_parser = parse_topic_name, requires = "records")]
     pub writes: Vec<String>,
     /// The highest number of records
     #[arg(long, value_name = "N", requires = "records", default_value_t = DEFAULT_MAX, value_parser = limits::RECORDS_TO_READ.count_parser::<usize>(0))]

@@ -5,6 +5,7 @@
 //!
 //! Not here: the job that writes the records (`workload`).
 
+use crate::parse_topic_name;
 use crate::records::{NULL_ESCAPE, RawRecordFields, RecordsVerb, encode_byte_escapes};
 use crate::values::{ByteSize, KeyValueArg, RecordRate};
 use crate::{Acks, ProduceFormInput, limits};
@@ -65,6 +66,7 @@ const SET_RATE: &str = "set-rate";
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub struct ProduceRecordsCommandArgs {
     /// The topic
+    #[arg(value_parser = parse_topic_name)]
     pub topic: String,
     #[command(flatten)]
     pub records: ProduceRecordOptions,

@@ -11,6 +11,7 @@ use super::values::{
     ApiKeyArg, ByteRate, KeyValueArg, LinkSelector, PartitionArg, Percentage, ReplicaAssignmentArg,
     ResetPosition, SkewMillis,
 };
+use crate::parse_topic_name;
 use crate::{NameListArgs, PartitionTarget, limits};
 use clap::{Arg, ArgAction, Args, Subcommand};
 use std::time::Duration;
@@ -284,7 +285,7 @@ pub enum GroupCommand {
         #[arg(value_name = "GROUP")]
         name: String,
         /// The topic, or one of its partitions: orders-2
-        #[arg(value_name = "TOPIC", required_unless_present = "all_topics")]
+        #[arg(value_name = "TOPIC", value_parser = parse_topic_name, required_unless_present = "all_topics")]
         topic: Option<String>,
         /// Reset only this partition of the topic
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
@@ -312,7 +313,7 @@ pub enum GroupCommand {
         #[arg(value_name = "GROUP")]
         name: String,
         /// The topic
-        #[arg(value_name = "TOPIC")]
+        #[arg(value_name = "TOPIC", value_parser = parse_topic_name)]
         topic: String,
     },
 }
@@ -401,7 +402,7 @@ pub enum TopicCommand {
     /// Show a topic's partitions: leader, leader epoch, replicas, in-sync replicas, offsets
     Describe {
         /// The topic, or a partition of it
-        #[arg(value_name = "TOPIC")]
+        #[arg(value_name = "TOPIC", value_parser = parse_topic_name)]
         name: String,
     },
     /// Create a topic
@@ -409,7 +410,7 @@ pub enum TopicCommand {
         /// The name of the topic
         // Not `TOPIC`: the names of those that exist would be offered, and one of them taken for
         // what is typed.
-        #[arg(value_name = "NEW-TOPIC")]
+        #[arg(value_name = "NEW-TOPIC", value_parser = parse_topic_name)]
         name: String,
         /// Number of partitions [default: the brokers' num.partitions]
         #[arg(long, value_name = "N", value_parser = limits::PARTITIONS.count_parser::<i32>(1))]
@@ -431,7 +432,7 @@ pub enum TopicCommand {
     #[command(group = clap::ArgGroup::new("change").args(["partitions", "config"]).required(true).multiple(true))]
     Alter {
         /// The topic
-        #[arg(value_name = "TOPIC")]
+        #[arg(value_name = "TOPIC", value_parser = parse_topic_name)]
         name: String,
         /// The new number of partitions
         #[arg(long, value_name = "N", value_parser = limits::PARTITIONS.count_parser::<i32>(1))]
@@ -443,7 +444,7 @@ pub enum TopicCommand {
     /// Change the replication factor of a topic
     Replicate {
         /// The topic
-        #[arg(value_name = "TOPIC")]
+        #[arg(value_name = "TOPIC", value_parser = parse_topic_name)]
         name: String,
         /// The new replication factor
         #[arg(value_name = "N", value_parser = limits::REPLICAS.count_parser::<u16>(1))]
@@ -456,7 +457,7 @@ pub enum TopicCommand {
     #[command(visible_alias = "rm")]
     Delete {
         /// The topics
-        #[arg(value_name = "TOPIC", required = true)]
+        #[arg(value_name = "TOPIC", value_parser = parse_topic_name, required = true)]
         names: Vec<String>,
         /// Skip a topic that does not exist, instead of failing
         #[arg(long)]
@@ -474,7 +475,7 @@ pub enum TopicCommand {
     /// Delete all records of a topic, and keep the topic
     Empty {
         /// The topic
-        #[arg(value_name = "TOPIC")]
+        #[arg(value_name = "TOPIC", value_parser = parse_topic_name)]
         name: String,
     },
 }
@@ -563,7 +564,7 @@ pub enum ReassignCommand {
     /// Spread all partitions of topics over the given brokers
     Topic {
         /// The topics
-        #[arg(required = true, value_name = "TOPIC")]
+        #[arg(required = true, value_name = "TOPIC", value_parser = parse_topic_name)]
         topics: Vec<String>,
         /// The brokers: 1,2,3,4 or 'outside rack a'
         #[arg(long, value_name = "BROKERS", required = true, value_delimiter = ',')]

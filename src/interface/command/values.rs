@@ -45,7 +45,7 @@ impl FromStr for PartitionArg {
         if topic.is_empty() || topic.contains(char::is_whitespace) {
             return Err(error());
         }
-        Ok(PartitionArg { topic: topic.to_owned(), partition })
+        Ok(PartitionArg { topic: crate::parse_topic_name(topic)?, partition })
     }
 }
 

@@ -76,6 +76,8 @@ consume orders --isolation-level read_committed
 consume orders --tail 5
 consume orders --timeout-ms 1000
 -C -t orders -f %s
+-C -t orders -o s@1700000000000 -e
+-C -t orders -o e@4100000000000 -e
 produce orders --property parse.key=true
 produce orders --throughput 10
 topics --describe

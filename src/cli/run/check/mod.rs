@@ -19,6 +19,7 @@ use kafkarium_check::{
     CheckError, CheckOptions, CheckReport, ClientLibrary, Guarantee, InputSource, InputValues,
     OutputMatcher, OutputSource, Scenario, Verdict, run_check,
 };
+use kafkarium_command::parse_topic_name;
 use kafkarium_command::values::{KeyValueArg, parse_duration};
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
@@ -77,11 +78,11 @@ enum GuaranteeArg {
 pub(crate) struct CheckArgs {
     /// A topic that the service reads; repeat the option for more [default: those that it
     /// subscribes to]
-    #[arg(long, value_name = "TOPIC", help_heading = "Service")]
+    #[arg(long, value_name = "TOPIC", value_parser = parse_topic_name, help_heading = "Service")]
     reads: Vec<String>,
     /// A topic whose outputs are checked; repeat the option for more. Alone, it names a service
     /// that only produces [default: those that it writes]
-    #[arg(long, value_name = "TOPIC", help_heading = "Service")]
+    #[arg(long, value_name = "TOPIC", value_parser = parse_topic_name, help_heading = "Service")]
     writes: Vec<String>,
     /// For a service that takes requests: a shell command that passes it one {key} and {value}, and
     /// fails unless the service accepts them. Its standard input has the value
@@ -92,7 +93,7 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "COMMAND", help_heading = "Service")]
     finished: Option<String>,
     /// Another topic that the service needs; repeat the option for more
-    #[arg(long = "topic", value_name = "TOPIC", help_heading = "Service")]
+    #[arg(long = "topic", value_name = "TOPIC", value_parser = parse_topic_name, help_heading = "Service")]
     topics: Vec<String>,
     /// Run the commands of this file first, as `serve --init` does: for tables that the service
     /// looks up

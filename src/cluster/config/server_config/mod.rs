@@ -95,6 +95,7 @@ pub fn apply_settings(
     mut settings: BrokerSettings,
 ) -> Result<ClusterOptions, SettingsError> {
     settings.add_options(std::mem::take(&mut options.settings));
+    note_default_min_isr(&mut options, &settings);
     settings.complete_listeners(options.first_port);
     apply_node_settings(&mut options, &mut settings);
     check_replication_factors(options.brokers, &mut settings);
@@ -117,6 +118,21 @@ pub fn apply_settings(
     logins::check_provisioning(&options, &scratch, &mut settings);
     settings.finish(&mut options)?;
     Ok(options)
+}
+
+/// Names our default of `min.insync.replicas`, if a cluster that was configured for Kafka gets it
+/// and Kafka has another one.
+fn note_default_min_isr(options: &mut ClusterOptions, settings: &BrokerSettings) {
+    const NAME: &str = "min.insync.replicas";
+    let defaults = ClusterConfig::for_timing(options.timing, "", usize::from(options.brokers));
+    let ours = defaults.min_insync_replicas;
+    let is_for_kafka = settings.nodes.is_some() || settings.describes_node();
+
+    if is_for_kafka && ours != 1 && settings.get(NAME).is_none() {
+        options.notices.push(format!(
+            "{NAME} is {ours} here, and 1 in Kafka: for Kafka's value, add --set {NAME}=1"
+        ));
+    }
 }
 
 /// The number of brokers of the cluster that the settings of a file or of variables belong to.

@@ -506,3 +506,18 @@ fn what_the_cluster_does_not_take_from_a_file_is_named() {
         apply_files(&controllers).is_err_and(|reason| reason.contains("add the file of a broker"))
     );
 }
+
+#[test]
+fn a_start_from_files_for_kafka_names_our_default_of_the_minimum_isr() {
+    let names_it = |files: &[&str]| {
+        let notices = apply_files(files).expect("fine").notices;
+        notices.iter().any(|notice| notice.ends_with("--set min.insync.replicas=1"))
+    };
+    let nodes = ["broker.id=1", "broker.id=2", "broker.id=3"];
+
+    assert!(names_it(&nodes));
+    assert!(names_it(&["broker.id=1 default.replication.factor=3"]));
+    assert!(!names_it(&[&nodes[..], &["min.insync.replicas=2"]].concat()));
+    assert!(!names_it(&nodes[..2]), "two brokers have Kafka's value");
+    assert!(!names_it(&["num.partitions=3"]), "it describes no node of Kafka");
+}

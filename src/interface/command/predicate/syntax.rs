@@ -61,7 +61,7 @@ impl FromStr for ClusterPredicate {
                 } else {
                     PipelinePredicateDirection::Write
                 },
-                topic: (*topic).to_owned(),
+                topic: crate::parse_topic_name(topic)?,
                 negated: parse_negation(comparison, text)
                     .map_err(|error| error.replace("brokers", "applications"))?,
                 names: parse_names(value)?,
