@@ -58,9 +58,7 @@ export class PageControls {
     byId("console").onclick = () => send({ type: "openScreen", name: "Cluster" });
     byId("all-lessons").onclick = () => send({ type: "openScreen", name: "Learn" });
     const screens = byId<HTMLSelectElement>("screens");
-    screens.addEventListener("change", () =>
-      send({ type: "openScreen", name: screens.selectedOptions[0]?.label ?? "" }),
-    );
+    screens.addEventListener("change", () => send({ type: "openScreen", name: screens.value }));
   }
 
   show(state: PageState): void {
@@ -93,6 +91,7 @@ function showAction(element: HTMLElement, { key, label, isDisabled }: KeyButton)
 
 function showScreens(screens: KeyButton[]): void {
   const select = byId<HTMLSelectElement>("screens");
-  if (select.length === 0) select.append(...screens.map(({ key, label }) => new Option(label, key)));
+  // Hints name a screen by its number, and a phone has no row of tabs that shows it.
+  if (select.length === 0) select.append(...screens.map(({ key, label }) => new Option(`${key} ${label}`, label)));
   select.selectedIndex = screens.findIndex((screen) => screen.isPressed);
 }

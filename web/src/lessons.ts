@@ -1,7 +1,7 @@
 /** The text of the open lesson, and the list of lessons. */
 
 import { byId, create, setText, showButtons } from "./dom";
-import type { AnswerVotes, LessonListEntry, LessonText, PageInput, TextParagraph } from "./messages";
+import type { AnswerVotes, LessonListEntry, LessonText, PageInput, TextParagraph, TextSpan } from "./messages";
 
 export class LessonPanel {
   private shownTitle = "";
@@ -37,17 +37,22 @@ export class LessonPanel {
   }
 }
 
-function createParagraph({ spans, isMonospace, votes }: TextParagraph): HTMLParagraphElement {
+function createSpan({ text, isBold, color, background }: TextSpan): HTMLElement {
+  const span = create(isBold ? "strong" : "span", text);
+  span.style.color = color ?? "";
+  span.style.background = background ?? "";
+  return span;
+}
+
+function createParagraph({ margin, spans, isMonospace, votes }: TextParagraph): HTMLParagraphElement {
   const paragraph = create("p");
-  for (const { text, isBold, color, background } of spans) {
-    const span = create(isBold ? "strong" : "span", text);
-    span.style.color = color ?? "";
-    span.style.background = background ?? "";
-    paragraph.append(span);
+  if (margin !== null) {
+    paragraph.style.setProperty("--margin-cells", String([...margin.text].length));
+    paragraph.append(Object.assign(createSpan(margin), { className: "margin" }));
   }
+  paragraph.append(...spans.map(createSpan));
   // Code, tables, commands and their output keep their columns.
   const text = paragraph.textContent;
-  paragraph.classList.toggle("command", text.startsWith("$ "));
   paragraph.classList.toggle("output", isMonospace || /^(\$ | {2}[^ ]{2,} .* {2})/.test(text));
   paragraph.append(...createVotes(votes));
   return paragraph;

@@ -67,8 +67,11 @@ class Page {
   }
 
   private showState(state: PageState): void {
+    const before = this.keyboard.state;
     this.keyboard.state = state;
     this.controls.show(state);
+    const isOtherPicture = isPresented(state) && state.picture !== before?.picture;
+    if (isOtherPicture || isPresented(state) !== isPresented(before)) this.sendViewport();
     this.field.show(state);
     saveScores(state.scores);
     const place = `${state.picture} ${state.title}`;
@@ -97,8 +100,11 @@ class Page {
   /** A hidden part keeps its size. */
   private sendViewport(): void {
     this.terminal?.followTheme();
-    if (byId("terminal").clientWidth > 0) Object.assign(this.size, this.terminal?.measure());
-    if (byId("scene").clientWidth > 0) Object.assign(this.size, this.scene.measure());
+    const { state } = this.keyboard;
+    if (byId("terminal").clientWidth > 0) {
+      Object.assign(this.size, this.terminal?.measure(isPresented(state), state?.picture === "lessonCells"));
+    }
+    if (byId("scene").clientWidth > 0) Object.assign(this.size, this.scene.measure(isPresented(state)));
     this.send({ type: "viewport", ...this.size, isLight: light.matches, reducesMotion: reducedMotion.matches });
   }
 
@@ -124,6 +130,11 @@ class Page {
       else this.focusPicture();
     });
   }
+}
+
+/** Whether a lesson is shown to a class. */
+function isPresented(state: PageState | undefined): boolean {
+  return (state?.lesson?.size ?? "reader") !== "reader";
 }
 
 function listenToFiles(send: (input: PageInput) => void): void {

@@ -46,6 +46,7 @@ export interface TextSpan {
 }
 
 export interface TextParagraph {
+  margin: TextSpan | null;
   spans: TextSpan[];
   isMonospace: boolean;
   votes: AnswerVotes | null;

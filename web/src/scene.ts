@@ -5,7 +5,7 @@ import type { PageInput, SceneFrame, SceneTarget } from "./messages";
 
 /** The width and height of a cell, and the margin on both sides, in the units of `src/tui/scene/svg.rs`. */
 const [CELL_WIDTH, CELL_HEIGHT, MARGINS] = [9, 22, 24];
-/** The drawing grows until it has this size, up to `SCALE_MAX`. */
+/** The drawing grows until it has this size, up to `SCALE_MAX` unless a class reads it. */
 const USUAL_SIZE = { columns: 84, rows: 17 };
 const [SCALE_MIN, SCALE_MAX] = [0.9, 1.8];
 const LEAST_SIZE = { columns: 40, rows: 12 };
@@ -30,11 +30,11 @@ export class SceneView {
   }
 
   /** The columns and rows that fit the element with readable letters. */
-  measure(): { sceneColumns: number; sceneRows: number } {
+  measure(isPresented: boolean): { sceneColumns: number; sceneRows: number } {
     const { clientWidth, clientHeight } = byId("scene");
     const byWidth = clientWidth / (USUAL_SIZE.columns * CELL_WIDTH + MARGINS);
     const byHeight = clientHeight / (USUAL_SIZE.rows * CELL_HEIGHT + MARGINS);
-    const scale = Math.max(SCALE_MIN, Math.min(SCALE_MAX, byWidth, byHeight));
+    const scale = Math.max(SCALE_MIN, Math.min(isPresented ? Infinity : SCALE_MAX, byWidth, byHeight));
     byId("drawing").style.setProperty("--scale", String(scale));
     return {
       sceneColumns: Math.max(LEAST_SIZE.columns, Math.floor((clientWidth / scale - MARGINS) / CELL_WIDTH)),

@@ -16,6 +16,10 @@ const LEAST_SIZE = { columns: 60, rows: 16 };
 const NARROW_ROWS_MAX = 29;
 /** The font shrinks until this size fits. */
 const USUAL_SIZE = { columns: 80, rows: 24 };
+/** For a class, the font grows until a lesson's picture has only this size: that of a group with its states. */
+const PRESENTED_PICTURE_SIZE = { columns: 63, rows: 22 };
+/** The height of a row, as a share of the font size, with some room to spare. */
+const ROW_HEIGHT = 1.25;
 /** For this long after an input every frame is drawn, and then one in `IDLE_FRAME_MS`. */
 const ACTIVE_MS = 8_000;
 const IDLE_FRAME_MS = 250;
@@ -55,14 +59,17 @@ export class ConsoleTerminal {
   }
 
   /** Chooses the font size for the element's size, and returns the columns and rows that fit. */
-  measure(): { columns: number; rows: number } {
+  measure(isPresented: boolean, isLessonPicture: boolean): { columns: number; rows: number } {
     const { clientWidth, clientHeight } = this.element;
-    const usual = Math.min(clientWidth / USUAL_SIZE.columns / CHARACTER_WIDTH, clientHeight / USUAL_SIZE.rows / 1.25);
+    const size = isPresented && isLessonPicture ? PRESENTED_PICTURE_SIZE : USUAL_SIZE;
+    const fitting = Math.min(clientWidth / size.columns / CHARACTER_WIDTH, clientHeight / size.rows / ROW_HEIGHT);
     const widest = clientWidth / LEAST_SIZE.columns / CHARACTER_WIDTH;
-    const fontSize = Math.min(FONT_SIZE_PX, Math.max(usual, SMALL_FONT_SIZE_PX), widest);
+    const largest = isPresented ? Infinity : FONT_SIZE_PX;
+    const fontSize = Math.min(largest, Math.max(fitting, SMALL_FONT_SIZE_PX), widest);
     this.terminal.options.fontSize = Math.max(6, Math.floor(10 * fontSize) / 10);
     const { cols = 0, rows = 0 } = this.fit.proposeDimensions() ?? {};
-    const rowsMax = cols < USUAL_SIZE.columns ? NARROW_ROWS_MAX : Infinity;
+    const usualRowsMax = cols < USUAL_SIZE.columns ? NARROW_ROWS_MAX : Infinity;
+    const rowsMax = size === PRESENTED_PICTURE_SIZE ? size.rows : usualRowsMax;
     return { columns: Math.max(LEAST_SIZE.columns, cols), rows: Math.max(LEAST_SIZE.rows, Math.min(rows, rowsMax)) };
   }
 

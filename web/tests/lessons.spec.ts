@@ -75,6 +75,33 @@ test("a lesson follows the keys, and shows each answer and key once", async ({ p
   await page.screenshot({ path: test.info().outputPath("presenter.png") });
 });
 
+for (const viewport of [
+  { width: 1920, height: 1080 },
+  { width: 1024, height: 768 },
+]) {
+  test(`the picture of a group grows with the presenter's text at ${viewport.width} pixels`, async ({ page }) => {
+    await page.setViewportSize(viewport);
+    await open(page, "lesson=one-to-four-consumers&page=4");
+    await expect(screen(page)).toContainText("COMMITTED");
+    await page.keyboard.press("P");
+    await expect(page.locator("header")).toBeHidden();
+    const fontSize = (part: Locator) => part.evaluate((text) => Number.parseFloat(getComputedStyle(text).fontSize));
+    const textSize = await fontSize(page.getByRole("article"));
+    await expect.poll(() => fontSize(screen(page))).toBeGreaterThan(0.6 * textSize);
+    await expect(screen(page)).toContainText("READ BY");
+  });
+}
+
+test("a wrapped command keeps its indent, and the screens have their numbers on a phone", async ({ page }) => {
+  await page.setViewportSize({ width: 390, height: 844 });
+  await open(page, "lesson=one-to-four-consumers&page=4");
+  const command = page.getByText("consume orders --group app --name ben");
+  const starts = await command.evaluate((text) => [...text.getClientRects()].map(({ left }) => Math.round(left)));
+  expect(starts.length).toBeGreaterThan(1);
+  expect(new Set(starts).size).toBe(1);
+  await expect(page.locator("#screens")).toContainText("2 Partition");
+});
+
 test("a value with markup is text in the scene", async ({ page }) => {
   await open(page, "seed=1&do=1+topic+create+t&do=2+produce+t+--value+<i>%26</i>+--count+1&screen=start");
   await expect(scene(page)).toContainText("<i>&</i>");

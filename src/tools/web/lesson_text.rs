@@ -46,7 +46,11 @@ pub(crate) fn lesson_list(model: &Model) -> Vec<LessonListEntry> {
 
 /// The title, paragraphs and buttons of the open lesson.
 pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
-    let mut text = RenderedLesson::unwrapped(lesson, &model.theme);
+    let mut text = if model.is_presenting {
+        RenderedLesson::unwrapped_for_class(lesson, &model.theme)
+    } else {
+        RenderedLesson::unwrapped(lesson, &model.theme)
+    };
     let votes = answer_votes(model, lesson);
 
     let mut answers = Vec::new();
@@ -81,11 +85,9 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
     let mut paragraphs = paragraphs(&text, &votes);
     if lesson.is_in_replay() && model.screen == Screen::Learn {
         let rows = replay_rows(&model.theme, &model.view, lesson, UNWRAPPED_WIDTH);
-        paragraphs.extend(rows.iter().map(|row| TextParagraph {
-            spans: join_spans(row),
-            is_monospace: false,
-            votes: None,
-        }));
+        let is_indented =
+            |row: &[StyledText<'_>]| row.first().is_some_and(|(text, _)| text.trim().is_empty());
+        paragraphs.extend(rows.iter().map(|row| to_paragraph(row, is_indented(row))));
     }
 
     let keys = lesson_buttons(model, lesson, !answers.is_empty());
@@ -118,7 +120,6 @@ fn lesson_buttons(model: &Model, lesson: &LessonView, has_answers: bool) -> Vec<
 fn paragraphs(text: &RenderedLesson, votes: &[AnswerVotes]) -> Vec<TextParagraph> {
     let rows = text.rows.iter().enumerate().filter(|(_, row)| !row.is_empty());
     rows.map(|(index, row)| TextParagraph {
-        spans: join_spans(row),
         is_monospace: text.monospace.iter().any(|rows| rows.contains(&index)),
         votes: text
             .choices
@@ -126,8 +127,20 @@ fn paragraphs(text: &RenderedLesson, votes: &[AnswerVotes]) -> Vec<TextParagraph
             .zip(votes)
             .find(|((first_row, _), _)| *first_row == index)
             .map(|(_, votes)| *votes),
+        ..to_paragraph(row, text.indented.contains(&index))
     })
     .collect()
+}
+
+/// A row as a paragraph of prose. `is_indented`: its first piece is its margin.
+fn to_paragraph(row: &[StyledText<'_>], is_indented: bool) -> TextParagraph {
+    let (margin, rest) = row.split_at(usize::from(is_indented));
+    TextParagraph {
+        margin: join_spans(margin).pop(),
+        spans: join_spans(rest),
+        is_monospace: false,
+        votes: None,
+    }
 }
 
 /// The hands for each answer of the last question; empty if they were not counted.

@@ -278,6 +278,8 @@ pub struct LessonText {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TextParagraph {
+    /// An indent, a prompt or the mark of an item. All lines of `spans` are to the right of it.
+    pub margin: Option<TextSpan>,
     pub spans: Vec<TextSpan>,
     /// Whether it has columns to keep.
     pub is_monospace: bool,

@@ -226,6 +226,21 @@ fn the_list_of_lessons_follows_the_search_and_the_keys() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_class_reads_a_reply_only_below_its_command() {
+    let mut page = TestPage::open("lesson=one-to-four-consumers&page=4", false);
+    let margins = |page: &TestPage| {
+        let paragraphs = page.state.lesson.iter().flat_map(|lesson| &lesson.paragraphs);
+        Vec::from_iter(paragraphs.filter_map(|row| Some(row.margin.as_ref()?.text.clone())))
+    };
+    assert_eq!(margins(&page), ["$ ", "  "].repeat(3));
+
+    page.press_lesson_key("P");
+    assert_eq!(margins(&page), [""; 0], "{}", page.lesson_text());
+    assert!(page.lesson_text().contains("First Ben joins"));
+}
+
+#[test]
 fn a_presenter_counts_hands_and_the_votes_stay_beside_the_revealed_answers() {
     let mut page = TestPage::open("lesson=leader-failover&page=3", false);
     ["P", "#", "2", "↵", "1", "7", "↵", "↵"].into_iter().for_each(|key| page.press_lesson_key(key));

@@ -3,6 +3,7 @@
 //! Invariants: a pure function of the lesson, the theme and the width, so that drawing and
 //! scrolling agree on page breaks.
 
+use super::page::is_echo;
 use super::sequel::LessonSequel;
 use super::steps::visible_pages;
 use crate::glyphs;
@@ -17,6 +18,7 @@ use kafkarium_view::lesson_model::{
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
 use ratatui::style::Modifier;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The most rows of a command's output; the text has the important parts.
@@ -42,6 +44,9 @@ pub struct RenderedLesson {
     pub chosen: Option<usize>,
     /// The rows of code, tables and rules, which need letters of one width.
     pub monospace: Vec<Range<usize>>,
+    /// The rows whose first piece is an indent, a prompt or the mark of an item. A front end that
+    /// wraps such a row continues it to the right of that piece.
+    pub indented: BTreeSet<usize>,
 }
 
 /// The letter of a choice: `a`.
@@ -65,6 +70,17 @@ impl RenderedLesson {
     pub fn unwrapped(lesson: &LessonView, theme: &Theme) -> RenderedLesson {
         let sequel = LessonSequel::in_list(lesson);
         RenderedLesson::of_pages(lesson, visible_pages(lesson), sequel, theme, UNWRAPPED_WIDTH)
+    }
+
+    /// The same for a class: without the commands whose replies only confirm them, unless the
+    /// lesson consists of nothing else.
+    pub fn unwrapped_for_class(lesson: &LessonView, theme: &Theme) -> RenderedLesson {
+        let mut pages = visible_pages(lesson).to_vec();
+        if lesson.lesson.prose().next().is_some() {
+            pages.retain(|page| !is_echo(lesson, page));
+        }
+        let sequel = LessonSequel::in_list(lesson);
+        RenderedLesson::of_pages(lesson, &pages, sequel, theme, UNWRAPPED_WIDTH)
     }
 
     /// The rows of some pages, and of the lesson's state.
@@ -125,6 +141,7 @@ impl RenderedLesson {
         {
             if indent > 0 {
                 row.insert(0, if at == 0 { first.clone() } else { blank.clone() });
+                self.indented.insert(self.rows.len());
             }
             self.rows.push(row);
         }
@@ -198,6 +215,9 @@ impl RenderedLesson {
                 let margin = if index == 0 { &first } else { &rest };
                 row.insert(0, styled(margin.clone(), theme.fg(ColorRole::Faint)));
             }
+            if !rest.is_empty() || paragraph.kind == ParagraphKind::Code {
+                self.indented.insert(self.rows.len());
+            }
             self.rows.push(row);
         }
     }
@@ -218,7 +238,9 @@ impl RenderedLesson {
             let has_columns = output.trim().contains("  ");
             if has_columns || width(output) + 2 <= cells {
                 // A table keeps its columns, and is cut if it does not fit.
-                self.rows.push(vec![styled(format!("  {output}"), theme.fg(ColorRole::Dim))]);
+                let dim = theme.fg(ColorRole::Dim);
+                self.indented.insert(self.rows.len());
+                self.rows.push(vec![styled("  ", dim), styled((*output).to_owned(), dim)]);
             } else {
                 self.push_wrapped(
                     styled("  ", theme.fg(ColorRole::Dim)),
