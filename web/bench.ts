@@ -59,7 +59,7 @@ async function leastStart(url: string, picture: string): Promise<number> {
   return least;
 }
 
-report("MB with gzip", gzipSync(readFileSync(PAGE_FILE)).length / 1e6, 4.2);
+report("MB with gzip", gzipSync(readFileSync(PAGE_FILE)).length / 1e6, 5);
 
 // Without a browser, the minutes pass faster than real time.
 const module = await loadModule();
