@@ -44,6 +44,16 @@ impl IncidentRole {
             }
         }
     }
+
+    /// What to do after a repair whose harm is final.
+    fn restart_instruction(self) -> &'static str {
+        if self == IncidentRole::Learner {
+            " No command takes that back. To start the incident again, press g, or type restart in \
+             plain mode."
+        } else {
+            " No command takes that back. To start the incident again, quit and run up --incident."
+        }
+    }
 }
 
 /// The state of one learner.
@@ -204,8 +214,7 @@ impl IncidentProgress {
         };
 
         self.failed_checks += 1;
-        let advice =
-            if is_final { " No command takes that back: start the incident again." } else { "" };
+        let advice = if is_final { self.role.restart_instruction() } else { "" };
         let observed = observed.trim_end_matches('.');
         let text =
             format!("{consequence} This has to hold: {requirement} Found: {observed}.{advice}");

@@ -52,6 +52,8 @@ pub struct SimulationInfo {
     pub is_past: bool,
     /// The first of those later events: its id, and its time in milliseconds.
     pub next_event: Option<(u64, u64)>,
+    /// Its lesson refuses the reader's changes now.
+    pub is_locked_by_lesson: bool,
 }
 
 impl ClusterView {

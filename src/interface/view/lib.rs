@@ -383,7 +383,14 @@ impl ClusterHostView {
 
     /// Whether commands and forms may change the cluster.
     pub fn may_change_cluster(&self) -> bool {
-        !self.is_replay() && self.attached.as_ref().is_none_or(|attached| attached.may_change)
+        !self.is_replay()
+            && !self.is_locked_by_lesson()
+            && self.attached.as_ref().is_none_or(|attached| attached.may_change)
+    }
+
+    /// Whether a lesson on a simulated cluster refuses the reader's changes now.
+    pub fn is_locked_by_lesson(&self) -> bool {
+        self.world.is_some_and(|world| world.is_locked_by_lesson)
     }
 }
 

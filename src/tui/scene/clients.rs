@@ -38,6 +38,8 @@ enum ProduceResult {
     /// With `acks=0` there is no response.
     Sent,
     Waiting,
+    /// The producer has ended without a response.
+    GaveUp,
     /// With Kafka's name of the error.
     Refused(&'static str),
 }
@@ -49,6 +51,7 @@ impl ProduceResult {
             ProduceResult::Acknowledged => ("acknowledged", glyphs::DONE, ColorRole::Sync),
             ProduceResult::Sent => ("sent, acks=0", "sent", ColorRole::Dim),
             ProduceResult::Waiting => ("waiting", "waiting", ColorRole::Lag),
+            ProduceResult::GaveUp => ("gave up", "gave up", ColorRole::Dead),
             ProduceResult::Refused(error) => (error, error, ColorRole::Dead),
         }
     }
@@ -106,9 +109,16 @@ fn produce_results<'a>(input: &SceneInput<'a>) -> BTreeMap<&'a str, ProduceResul
         }
     }
 
-    // A single write is history once a load has written after it.
-    if last_writer.is_some_and(is_load) {
+    // A single write is history once another producer has written after it.
+    if last_writer != Some(UNNAMED_CLIENT) {
         results.remove(UNNAMED_CLIENT);
+    }
+
+    for (name, result) in &mut results {
+        let has_ended = || input.script.is_some_and(|script| script.has_ended(name, input.view));
+        if *result == ProduceResult::Waiting && has_ended() {
+            *result = ProduceResult::GaveUp;
+        }
     }
 
     // A load that cannot connect sends no request.

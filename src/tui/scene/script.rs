@@ -4,6 +4,7 @@
 //! follow from its whole text, and not from the present.
 
 use super::SceneOptions;
+use super::traffic::UNNAMED_CLIENT;
 use kafkarium_command::values::RateTimeUnit;
 use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand};
 use kafkarium_view::lesson_model::{Lesson, LessonFocus, LessonScriptAction};
@@ -75,6 +76,28 @@ impl<'a> SceneScript<'a> {
                 Command::Consume(ConsumeCommand::Join(_)) | Command::Demo => true,
                 _ => false,
             })
+    }
+
+    /// Whether the producer with this short client id is one of the lesson, and runs no more.
+    pub(super) fn has_ended(self, producer: &str, view: &ClusterView) -> bool {
+        let starts_it = |command: &Command| match command {
+            Command::Produce(ProduceOrStopCommand::Records(produce)) => {
+                match produce.records.rate {
+                    Some(_) => produce.workload_name() == producer,
+                    None => producer == UNNAMED_CLIENT,
+                }
+            }
+            _ => false,
+        };
+        let running_line = view.lesson.as_ref().and_then(|shown| shown.running_line());
+        let is_writing = running_line.is_some_and(|line| match &line.action {
+            LessonScriptAction::Command(command) => starts_it(command),
+            _ => false,
+        });
+        let is_load =
+            view.own_clients.iter().any(|one| one.group.is_none() && *one.name == *producer);
+
+        !is_writing && !is_load && self.commands().any(starts_it)
     }
 
     /// Whether a load writes to another topic. The ledger's counts then include its records.

@@ -11,7 +11,7 @@ pub(super) mod actions;
 pub(super) mod changes;
 mod cluster_updates;
 pub(crate) mod encodings;
-mod incident;
+pub(crate) mod incident;
 pub(super) mod kill_preview;
 mod mouse;
 pub(crate) mod side_effects;

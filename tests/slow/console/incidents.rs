@@ -1,7 +1,7 @@
 //! Incidents: each holds, the console conceals its cause, and a learner solves it with keys.
 
 use crate::support::console::lesson::LessonConsole;
-use crate::support::{on_all_cores, sample};
+use crate::support::{assert_contains, on_all_cores, sample};
 use kafkarium_command::ConsoleCommandOutcome;
 use kafkarium_lessons::{incidents, reseed_incident};
 use kafkarium_player::{IncidentPlayer, initial_timeline};
@@ -285,6 +285,7 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
         "{}",
         screen(&mut learner)
     );
+    assert_contains(&screen(&mut learner), "press g");
     learner.press(KeyCode::Char('g'));
     incident
         .solution

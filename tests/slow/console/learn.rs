@@ -217,3 +217,32 @@ fn commands_change_a_lesson_cluster_only_after_try_out() {
     reader.press(KeyCode::Enter);
     assert_eq!((living(&reader), reader.state()), (3, LessonState::Asking));
 }
+
+#[test]
+fn the_other_screens_of_a_lesson_offer_changes_only_after_try_out() {
+    let source =
+        "Look.\n```kafkarium\ntopic create t --assignment 2:3:1\nkill 3\nrun 2s\n```\nDone.\n";
+    let lesson = kafkarium_lessons::parse_lesson("a.md", source).expect("a lesson");
+    let mut reader = LessonConsole::with_lesson(lesson.into(), ThemeName::Dark, 160, 45);
+    reader.advance_until(|state| *state == LessonState::Finished);
+    let offers = |reader: &mut LessonConsole| {
+        let mut text = String::new();
+        for screen in "12345678".chars() {
+            reader.press(KeyCode::Char(screen));
+            text += &reader.text();
+        }
+        ["K kill", "K to kill", "u undo", "R starts", "H heal", "n new topic", "p produce"]
+            .into_iter()
+            .filter(|offer| text.contains(offer))
+            .collect::<Vec<_>>()
+    };
+
+    assert_eq!(offers(&mut reader), [""; 0]);
+    reader.press(KeyCode::Char('u'));
+    assert!(reader.text().contains("t on screen 9 lets you change it."), "{}", reader.text());
+
+    reader.press(KeyCode::Char('9'));
+    reader.press(KeyCode::Char('t'));
+    let offered = offers(&mut reader);
+    assert!(offered.contains(&"K kill") && offered.contains(&"u undo"), "{offered:?}");
+}

@@ -170,6 +170,19 @@ fn the_producer_has_the_error_beside_the_minimum_that_causes_it() {
 }
 
 #[test]
+fn a_single_write_without_a_response_has_given_up_and_is_forgotten_after_a_load() {
+    let header = "dedicated-controllers: 1";
+    let write = "focus scene t\ntopic create t --assignment 1:2\nproduce t\nkill 101\nkill 2\n\
+                 ! produce t --no-idempotence --within 2s";
+    let page = page_after(header, write);
+    assert!(page.contains("│ gave up") && !page.contains("waiting"), "{page}");
+
+    let load = "start killed\nproduce t --rate 5/s --name shop\nrun 3s\nproduce stop\nrun 1s";
+    let page = page_after(header, &format!("{write}\n{load}"));
+    assert!(!page.contains("gave up") && !page.contains("waiting"), "{page}");
+}
+
+#[test]
 fn every_picture_of_the_controllers_reports_a_lost_majority() {
     for focus in ["scene t", "quorum"] {
         for (killed, is_lost) in [("101", false), ("101 102", true), ("102 103", true)] {

@@ -156,6 +156,8 @@ fn the_picture_of_a_group_has_every_member_on_a_small_terminal() {
             view.groups.iter().flat_map(|groups| &groups.detail).flat_map(|group| &group.members);
         let clients: Vec<&str> = members.map(|member| &*member.client).collect();
         assert!(clients.iter().all(|client| picture.contains(client)), "{clients:?}\n{picture}");
+        assert_eq!(picture.contains("■■"), picture.contains("■ reads the partition"), "{picture}");
+        assert!(clients.is_empty() || !picture.contains('◆'), "{picture}");
         most_members = most_members.max(clients.len());
     }
     assert_eq!(most_members, 4);

@@ -81,6 +81,11 @@ impl InteractiveSim {
         self.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause())
     }
 
+    /// Whether a lesson is open that refuses its reader's changes now.
+    pub(super) fn is_locked_by_lesson(&self) -> bool {
+        self.lesson.as_ref().is_some_and(|lesson| !lesson.allows_changes())
+    }
+
     /// Runs a query. An incident's `status` does not count the faults.
     pub(super) fn execute_query(&self, query: Command) -> Reply {
         if let Some(reason) = self.lesson.as_ref().and_then(|lesson| lesson.refusal(&query)) {

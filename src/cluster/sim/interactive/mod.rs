@@ -743,7 +743,12 @@ impl ConsoleBackend for InteractiveSim {
             steps: self.timeline.step_count(),
             is_past: self.timeline.is_in_the_past(),
             next_event: self.timeline.next_observed_event(),
+            is_locked_by_lesson: self.is_locked_by_lesson(),
         });
+        if self.is_locked_by_lesson() {
+            view.host.can.faults = false;
+            view.host.can.demo = false;
+        }
         view.host.speed_permille = Some(self.speed_permille);
         view.host.http.clone_from(&self.http_url);
         view.lesson = self.lesson_view();

@@ -7,6 +7,7 @@ use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, styled};
 use crate::theme::ColorRole;
+use crate::update::incident::unlock_advice;
 use crate::widgets::panel::Panel;
 use kafkarium_view::{ActiveFault, BrokerCard, BrokerId, BrokerState, ClusterView, FaultKind};
 use ratatui::layout::Rect;
@@ -74,6 +75,13 @@ pub(super) fn draw_broker_actions(
     area: Rect,
 ) {
     let theme = pen.theme;
+    if view.host.is_locked_by_lesson() {
+        let lines = ["This cluster belongs to the lesson.", unlock_advice(model)];
+        for (line, y) in lines.into_iter().zip(area.y..area.bottom()) {
+            pen.draw_text(area.x, y, area.width, line, theme.fg(ColorRole::Dim));
+        }
+        return;
+    }
     let Some(card) = view.nodes().find(|card| Some(card.id) == model.cluster.broker) else {
         pen.draw_text(
             area.x,

@@ -14,7 +14,7 @@ use crate::glyphs;
 use crate::list::{Cell, Column, List, shorten_names};
 use crate::model::Model;
 use crate::numbers::{format_count, pluralize};
-use crate::pen::{Pen, width};
+use crate::pen::{Pen, StyledText, styled, width};
 use crate::theme::ColorRole;
 use kafkarium_view::{ClusterView, GroupDetail, GroupMember, GroupState, PartitionName};
 use ratatui::layout::Rect;
@@ -173,6 +173,27 @@ pub(super) fn legend(group: &GroupDetail) -> String {
     } else {
         format!("{ACTIVE} reads  {PASSIVE} pauses or gives back  {PENDING} will read")
     }
+}
+
+/// The same for a lesson, with only the marks that the members have, in their colours.
+pub(super) fn lesson_legend(pen: &Pen<'_>, group: &GroupDetail) -> Vec<StyledText<'static>> {
+    let meanings = if has_tasks(group) {
+        [(ACTIVE, "active"), (PASSIVE, "standby"), (PENDING, "warm-up")]
+    } else {
+        [(ACTIVE, "reads the partition"), (PASSIVE, "pauses or gives back"), (PENDING, "will read")]
+    };
+    let assigned = Assigned::of(group);
+    let marks_of = |member| (0..assigned.count()).map(move |index| (member, index));
+    let marks = group.members.iter().flat_map(marks_of);
+    let marks = Vec::from_iter(marks.map(|(member, index)| assigned.mark(member, index)));
+
+    let mut pieces = Vec::new();
+    for (glyph, meaning) in meanings {
+        let Some((_, role)) = marks.iter().find(|(mark, _)| *mark == glyph) else { continue };
+        pieces.push(styled(format!("{glyph} "), pen.theme.fg(*role)));
+        pieces.push(styled(format!("{meaning}  "), pen.theme.fg(ColorRole::Dim)));
+    }
+    pieces
 }
 
 /// The members of a group and then its evicted consumers, as the user has filtered and sorted them.

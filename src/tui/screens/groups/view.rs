@@ -41,7 +41,9 @@ const DETAILS: usize = 3;
 const RECORDS: usize = 4;
 const REBALANCES: usize = 5;
 const TRANSACTION_LIST: usize = 6;
-const PANE_COUNT: usize = 7;
+/// The row below the panes of a lesson.
+const LEGEND: usize = 7;
+const PANE_COUNT: usize = 8;
 
 /// From this height on, the panes without the focus have more than their titles.
 const GLIMPSE_FROM_ROWS: u16 = 28;
@@ -228,7 +230,11 @@ fn draw_group(
     };
     let areas = stack(frame.body, steps);
 
-    let summary = [true, false].map(|is_long| group_summary(pen, view, group, is_long));
+    if frame.is_lesson_view {
+        draw_lesson_legend(pen, group, &areas);
+    }
+
+    let summary = [true, false].map(|is_long| group_summary(pen, view, group, is_long, frame));
     let fits = |summary: &Vec<StyledText<'_>>| {
         width(&group.name) + styled_width(summary) + 4 < frame.body.width
     };
@@ -304,8 +310,9 @@ fn lesson_steps(group: &GroupDetail, heights: [u16; PANE_COUNT], rows: u16) -> V
     let [first, second] =
         if needs_members { [MEMBER_LIST, DETAILS] } else { [DETAILS, MEMBER_LIST] };
 
-    let mut steps = vec![(STATE, heights[STATE]), (first, heights[first])];
-    let mut free = rows.saturating_sub(heights[STATE].saturating_add(heights[first]));
+    let legend_rows = u16::from(!group.members.is_empty());
+    let mut steps = vec![(STATE, heights[STATE]), (LEGEND, legend_rows), (first, heights[first])];
+    let mut free = steps.iter().fold(rows, |free, (_, height)| free.saturating_sub(*height));
     for index in [second, RECORDS, TRANSACTION_LIST] {
         if heights[index] <= free {
             free -= heights[index];
@@ -313,6 +320,23 @@ fn lesson_steps(group: &GroupDetail, heights: [u16; PANE_COUNT], rows: u16) -> V
         }
     }
     steps
+}
+
+/// Explains the marks in the panes of a lesson, which have no titles for that. The other pictures
+/// of a lesson use the same marks for records.
+fn draw_lesson_legend(pen: &mut Pen<'_>, group: &GroupDetail, areas: &[Rect; PANE_COUNT]) {
+    let mut pieces = Vec::new();
+    if !areas[MEMBER_LIST].is_empty() {
+        pieces.extend(assignment::lesson_legend(pen, group));
+    }
+    if group.is_share_group() && !areas[DETAILS].is_empty() {
+        pieces.extend(share_group::legend(pen));
+    }
+
+    let row = areas[LEGEND];
+    if !row.is_empty() {
+        pen.draw_styled(row.x + 1, row.y, row.width.saturating_sub(1), &pieces);
+    }
 }
 
 /// A command that starts a consumer in a group. For a simulated cluster it works only in the
@@ -347,6 +371,7 @@ fn group_summary(
     view: &ClusterView,
     group: &GroupDetail,
     is_long: bool,
+    frame: ScreenLayout,
 ) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let protocol = match &group.other_kind {
@@ -384,11 +409,12 @@ fn group_summary(
         return pieces;
     }
 
-    pieces.push(styled(if is_long { "coordinator " } else { "" }, theme.fg(ColorRole::Dim)));
-    pieces.push(styled(
-        format!("{} broker {}", glyphs::LEADER, group.coordinator),
-        theme.bold(ColorRole::Lead),
-    ));
+    // In a lesson, the glyph stands only for the leader of a partition.
+    let has_word = is_long || frame.is_lesson_view;
+    let glyph = if frame.is_lesson_view { String::new() } else { format!("{} ", glyphs::LEADER) };
+    pieces.push(styled(if has_word { "coordinator " } else { "" }, theme.fg(ColorRole::Dim)));
+    pieces
+        .push(styled(format!("{glyph}broker {}", group.coordinator), theme.bold(ColorRole::Lead)));
     if is_long && let Some(before) = group.coordinator_before {
         pieces.push(styled(format!(" (was {before})"), theme.fg(ColorRole::Dim)));
     }
