@@ -33,6 +33,10 @@ export class LessonPanel {
     if (isNewStep && lesson !== null) reading.parentElement?.scrollTo(0, 0);
     const shownFirst = isNewStep ? byId("lesson-title") : firstNew;
     if (window === window.top) shownFirst?.scrollIntoView({ block: "nearest" });
+    // In large letters the revealed answers may not all fit, and a class has to see the right one with its reason.
+    const right = paragraphs.slice(kept).find(({ textContent }) => textContent.startsWith("✓ "));
+    if (this.hadAnswers && lesson?.size !== "reader" && window === window.top)
+      (right?.nextElementSibling ?? right)?.scrollIntoView({ block: "nearest" });
     [this.shownTitle, this.hadAnswers] = [title, answers.length > 0];
   }
 }

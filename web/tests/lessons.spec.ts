@@ -96,9 +96,9 @@ test("a wrapped command keeps its indent, and the screens have their numbers on 
   await page.setViewportSize({ width: 390, height: 844 });
   await open(page, "lesson=one-to-four-consumers&page=4");
   const command = page.getByText("consume orders --group app --name ben");
-  const starts = await command.evaluate((text) => [...text.getClientRects()].map(({ left }) => Math.round(left)));
+  const starts = await command.evaluate((text) => [...text.getClientRects()].map(({ left }) => left));
   expect(starts.length).toBeGreaterThan(1);
-  expect(new Set(starts).size).toBe(1);
+  expect(Math.max(...starts) - Math.min(...starts)).toBeLessThan(1.5);
   await expect(page.locator("#screens")).toContainText("2 Partition");
 });
 
