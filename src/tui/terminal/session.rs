@@ -1,10 +1,10 @@
 //! The loop of plain mode: reads commands, and prints text.
 //!
 //! Invariants: the next line is read only after the reply to the last one, so a script in a pipe
-//! runs in order. Replies are printed completely, changes at a limited rate
-//! ([`PlainModeReporter`]) unless a script drives a simulation. A script fails if it neither
-//! confirms nor declines a command that asks. A session with input from a pipe ends after the last reply; without any
-//! input it runs until a signal.
+//! runs in order. Replies are printed completely, changes at a limited rate ([`PlainModeReporter`])
+//! unless a script drives a simulation. A script fails if it neither confirms nor declines a
+//! command that asks. A session with input from a pipe ends after the last reply; without any input
+//! it runs until a signal.
 //!
 //! Not here: the texts.
 

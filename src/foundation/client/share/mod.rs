@@ -162,7 +162,7 @@ struct ShareConsumerSession {
     served: BTreeSet<TopicPartition>,
     /// No lock is renewed before this time, because the leader has refused that.
     renew_not_before_ms: u64,
-    /// The number of consecutive responses without records, errors and throttle that count towards the end.
+    /// The number of consecutive empty responses that count towards the end.
     empty_responses: u32,
 }
 
