@@ -3,9 +3,12 @@
 //! Invariants: a time without a measurement has no value. A value that does not change needs no
 //! further memory, and all charts together have at most [`SPANS_MAX`] values.
 //!
+//! Not here: which rate a sample gets (`rate_sampler`).
+//!
 //! Times are milliseconds of the cluster's clock.
 
-use kafkarium_view::{ChartSubject, Rate};
+use crate::rate_sampler::RateSampler;
+use kafkarium_view::{ChartSubject, PARTLY_SILENT, TimeColumns};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -19,12 +22,6 @@ const RETENTION_MS: u64 = 900_000;
 /// The most values of all charts, which take 2.4 MB.
 const SPANS_MAX: usize = 100_000;
 
-/// A producer is steady if it has written this many records in each of [`STEADY_SAMPLES`] samples.
-const STEADY_RECORDS: u64 = 8;
-const STEADY_SAMPLES: u32 = 3;
-/// How long it then counts as steady. After that time, its mean shows a stall too.
-const STEADY_HOLD_MS: u64 = 3_000;
-
 /// A value, and the time in which it held: after `from_ms`, up to `until_ms`.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 struct Span {
@@ -33,38 +30,12 @@ struct Span {
     value: u64,
 }
 
-/// What a producer has written.
+/// A count of the records that a producer has written.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct ProducerReading {
-    /// All its records so far.
     pub records: u64,
-    /// Their mean rate over the last seconds.
-    pub mean: Rate,
-}
-
-/// Chooses the rate that a chart shows. A mean over seconds hides a failover, so a steady producer
-/// gets the rate of each sample. A slow or batching one keeps its mean, or each pause would be
-/// a dip.
-#[derive(Debug, Clone, Default)]
-struct RateSampler {
-    records: u64,
-    busy_samples: u32,
-    steady_until_ms: u64,
-}
-
-impl RateSampler {
-    fn sample(&mut self, reading: ProducerReading, at_ms: u64, elapsed_ms: u64) -> Rate {
-        let before = std::mem::replace(&mut self.records, reading.records);
-        // The count falls when a topic is deleted, or when a client with the same id expires.
-        let Some(written) = reading.records.checked_sub(before) else { return reading.mean };
-
-        self.busy_samples =
-            if written >= STEADY_RECORDS { self.busy_samples.saturating_add(1) } else { 0 };
-        if self.busy_samples >= STEADY_SAMPLES {
-            self.steady_until_ms = at_ms + STEADY_HOLD_MS;
-        }
-        if at_ms < self.steady_until_ms { Rate::mean(written, elapsed_ms) } else { reading.mean }
-    }
+    /// When the count was still zero; 0 if that is not known.
+    pub since_ms: u64,
 }
 
 /// The values of all charts.
@@ -74,9 +45,9 @@ pub(crate) struct ChartHistory {
     spans: BTreeMap<ChartSubject, VecDeque<Span>>,
     /// The time of the last sample.
     sampled_ms: u64,
-    /// One for each producer of the last sample, by client id.
+    /// The count and the sampler of each producer of the last sample, by client id.
     #[serde(skip)]
-    samplers: BTreeMap<Arc<str>, RateSampler>,
+    samplers: BTreeMap<Arc<str>, (u64, RateSampler)>,
 }
 
 impl ChartHistory {
@@ -103,16 +74,19 @@ impl ChartHistory {
 
         let mut samplers = std::mem::take(&mut self.samplers);
         for (client_id, reading) in producers {
-            // A rate needs two readings.
-            let sampler = match samplers.remove(&client_id) {
-                Some(mut sampler) if !follows_gap => {
-                    let rate = sampler.sample(reading, at_ms, elapsed_ms);
-                    self.push(ChartSubject::Rate(Arc::clone(&client_id)), span(rate.thousandths()));
-                    sampler
-                }
-                _ => RateSampler { records: reading.records, ..RateSampler::default() },
+            // A short job may have written all of its records before its first sample.
+            let is_new = reading.since_ms > from_ms;
+            let (before, mut sampler) = match samplers.remove(&client_id) {
+                Some((before, sampler)) if !follows_gap => (Some(before), sampler),
+                _ => (is_new.then_some(0), RateSampler::default()),
             };
-            self.samplers.insert(client_id, sampler);
+
+            // The count falls when a load is replaced by one with the same name.
+            if let Some(written) = before.and_then(|before| reading.records.checked_sub(before)) {
+                let rate = sampler.sample(at_ms, at_ms - from_ms, written);
+                self.push(ChartSubject::Rate(Arc::clone(&client_id)), span(rate.thousandths()));
+            }
+            self.samplers.insert(client_id, (reading.records, sampler));
         }
         for (group, lag) in lags {
             self.push(ChartSubject::Lag(group), span(lag));
@@ -144,32 +118,34 @@ impl ChartHistory {
         self.spans.values().map(VecDeque::len).sum()
     }
 
-    /// The `window_ms` up to `end_ms` in columns, the oldest first. Each has the worst value of its
-    /// time: the lowest rate, or the highest lag.
-    pub(crate) fn chart(
-        &self,
-        subject: &ChartSubject,
-        end_ms: u64,
-        window_ms: u64,
-        columns: usize,
-    ) -> Vec<Option<u64>> {
-        let Some(spans) = self.spans.get(subject) else { return vec![None; columns] };
-        let boundary_ms = |back: u64| end_ms.saturating_sub(back * window_ms / columns as u64);
+    /// The worst value in the time of each column: the lowest rate, or the highest lag. Writes that
+    /// are shorter than a column make it [`PARTLY_SILENT`].
+    pub(crate) fn chart(&self, subject: &ChartSubject, columns: TimeColumns) -> Vec<Option<u64>> {
+        let no_spans = VecDeque::new();
+        let spans = self.spans.get(subject).unwrap_or(&no_spans);
+        let start_ms = columns.time_of(0).start.min(self.sampled_ms.saturating_sub(1));
+        let mut first = spans.partition_point(|span| span.until_ms <= start_ms);
 
-        let mut chart = Vec::with_capacity(columns);
-        for back in (0..columns as u64).rev() {
-            let until_ms = boundary_ms(back);
-            let mut from_ms = boundary_ms(back + 1);
+        let mut chart = Vec::new();
+        for time in columns.times() {
             // The last sample holds until the next one, so that the newest columns do not flicker.
+            let mut from_ms = time.start;
             if from_ms.saturating_sub(self.sampled_ms) < 2 * SAMPLE_MS {
                 from_ms = from_ms.min(self.sampled_ms.saturating_sub(1));
             }
+            while spans.get(first).is_some_and(|span| span.until_ms <= from_ms) {
+                first += 1;
+            }
 
-            let later = spans.range(spans.partition_point(|span| span.until_ms <= from_ms)..);
-            let values = later.take_while(|span| span.from_ms < until_ms).map(|span| span.value);
-            chart.push(match subject {
-                ChartSubject::Rate(_) => values.min(),
-                ChartSubject::Lag(_) => values.max(),
+            let mut lowest = u64::MAX;
+            let mut highest = None;
+            for span in spans.range(first..).take_while(|span| span.from_ms < time.end) {
+                lowest = lowest.min(span.value);
+                highest = highest.max(Some(span.value));
+            }
+            chart.push(match (subject, highest) {
+                (ChartSubject::Rate(_), Some(1..)) => Some(lowest.max(PARTLY_SILENT)),
+                _ => highest,
             });
         }
         chart
@@ -180,23 +156,42 @@ impl ChartHistory {
 mod tests {
     use super::*;
 
-    /// The last four seconds of a producer with a mean of 100/s, from its records in each sample.
-    fn rates(written: [u64; 12]) -> Vec<u64> {
+    fn shop() -> ChartSubject {
+        ChartSubject::Rate("shop".into())
+    }
+
+    /// The history of a producer that is new in the first sample, from its records in each one.
+    fn history_of(written: impl IntoIterator<Item = u64>) -> ChartHistory {
         let mut history = ChartHistory::default();
-        let mut reading = ProducerReading { records: 0, mean: Rate::per_second(100) };
+        let mut reading = ProducerReading { records: 0, since_ms: 1 };
         for (count, number) in written.into_iter().zip(1..) {
             reading.records += count;
             history.sample(number * SAMPLE_MS, vec![("shop".into(), reading)], Vec::new());
         }
-
-        let chart = history.chart(&ChartSubject::Rate("shop".into()), 6_000, 4_000, 4);
-        chart.into_iter().flatten().map(|thousandths| thousandths / 1_000).collect()
+        history
     }
 
     #[test]
-    fn a_short_stall_is_a_dip_and_the_pause_between_two_batches_is_not() {
-        assert_eq!(rates([50, 50, 50, 50, 50, 50, 10, 90, 50, 50, 50, 50]), [100, 20, 100, 100]);
-        assert_eq!(rates([0, 100, 0, 100, 0, 100, 0, 100, 0, 100, 0, 100]), [100; 4]);
+    fn a_column_has_its_lowest_rate_and_is_zero_only_without_any_write() {
+        let history = history_of([900, 0, 0, 0, 50, 50, 10, 90, 50, 50]);
+        let chart = history.chart(&shop(), TimeColumns::new(5_000, 5_000, 5));
+        assert_eq!(chart, [PARTLY_SILENT, 0, 100_000, 20_000, 100_000].map(Some));
+    }
+
+    #[test]
+    fn a_finished_column_keeps_its_value_at_every_width() {
+        let history = history_of((0..120).map(|number| 50 + number % 7 * 40));
+        for count in [29, 47, 77, 157] {
+            let mut values = BTreeMap::new();
+            for end_ms in (20_000..60_000).step_by(100) {
+                let columns = TimeColumns::new(end_ms, 10_000, count);
+                let chart = history.chart(&shop(), columns);
+                for (time, value) in columns.times().zip(chart).take(count - 1) {
+                    assert_eq!(*values.entry(time.start).or_insert(value), value, "{time:?}");
+                }
+            }
+            assert!(values.len() <= 5 * count + 1, "the columns are fixed");
+        }
     }
 
     #[test]
@@ -206,7 +201,8 @@ mod tests {
             history.sample(at_ms, Vec::new(), vec![("billing".into(), lag)]);
         }
 
-        let chart = history.chart(&ChartSubject::Lag("billing".into()), 8_000, 10_000, 5);
+        let columns = TimeColumns::new(8_000, 10_000, 5);
+        let chart = history.chart(&ChartSubject::Lag("billing".into()), columns);
         assert_eq!(chart, [None, Some(90), None, None, Some(3)]);
     }
 

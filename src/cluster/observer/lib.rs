@@ -22,5 +22,6 @@ mod meter;
 pub mod observation;
 mod once;
 pub mod pipelines;
+mod rate_sampler;
 pub mod rules;
 pub mod subscriptions;

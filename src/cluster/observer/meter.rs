@@ -5,9 +5,10 @@
 //!
 //! Not here: what is measured. Times are milliseconds of the cluster's clock.
 
-use kafkarium_view::Rate;
+use kafkarium_view::{Rate, TimeColumns};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Of the increases of a counter in one slot of this length, only the last is kept.
@@ -217,23 +218,38 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
         self.newest == Some(sample) && self.last.is_some_and(|last| at_ms / self.every_ms <= last)
     }
 
-    /// The `window_ms` before a time as `columns` values, oldest first, each folded from its
-    /// samples. Columns before the first sample have the default value.
-    pub(crate) fn downsample_until(
+    /// A value for each column, folded from the samples of its time. Columns without any have the
+    /// default value.
+    pub(crate) fn downsample(&self, columns: TimeColumns, fold: impl Fn(&[T]) -> T) -> Vec<T> {
+        let end_ms = columns.times().last().map_or(0, |time| time.end);
+        let last_slot = self.last.unwrap_or(0);
+        let first_slot = (last_slot + 1).saturating_sub(self.len() as u64);
+        let index_of = |slot: u64| usize::try_from(slot.saturating_sub(first_slot)).unwrap_or(0);
+
+        let column = |time: Range<u64>| {
+            let from = (time.start / self.every_ms).min(last_slot);
+            // The last column has the sample of the present, even if its slot has only begun.
+            let until_ms = if time.end == end_ms { end_ms + 1 } else { time.end };
+            let to = until_ms.div_ceil(self.every_ms).min(last_slot + 1);
+            let samples: Vec<T> = self.range(index_of(from), index_of(to)).collect();
+            if samples.is_empty() { T::default() } else { fold(&samples) }
+        };
+        columns.times().map(column).collect()
+    }
+
+    /// The `window_ms` up to the newest sample as `columns` values, oldest first, each folded from
+    /// its samples. Columns before the first sample have the default value.
+    pub(crate) fn downsample_latest(
         &self,
-        at_ms: u64,
         window_ms: u64,
         columns: usize,
         fold: impl Fn(&[T]) -> T,
     ) -> Vec<T> {
         let slots = window_ms.div_ceil(self.every_ms).max(1);
-
-        // Samples after `at_ms` are left out.
-        let later = self.last.map_or(0, |last| last.saturating_sub(at_ms / self.every_ms));
-        let have = (self.len() as u64).saturating_sub(later);
+        let have = self.len() as u64;
 
         let column = |index: u64| {
-            // Counted back from the sample of that time, so that the last column ends there.
+            // Counted back from the newest sample, so that the last column ends there.
             let back = |index: u64| slots - slots * index / columns as u64;
             let from = back(index);
             let to = back(index + 1).min(back(index).saturating_sub(1));
@@ -243,16 +259,6 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
             if from > have && samples.is_empty() { T::default() } else { fold(&samples) }
         };
         (0..columns as u64).map(column).collect()
-    }
-
-    /// The same up to the newest sample.
-    pub(crate) fn downsample_latest(
-        &self,
-        window_ms: u64,
-        columns: usize,
-        fold: impl Fn(&[T]) -> T,
-    ) -> Vec<T> {
-        self.downsample_until(u64::MAX, window_ms, columns, fold)
     }
 }
 
@@ -321,9 +327,10 @@ mod tests {
         let long = samples.downsample_latest(20_000, 8, most);
         assert_eq!(long, [0, 0, 0, 0, 9, 19, 29, 39]);
         assert_eq!(
-            samples.downsample_until(7_400, 2_000, 4, most),
+            samples.downsample(TimeColumns::new(7_400, 2_000, 4), most),
             [23, 25, 27, 29],
-            "as it was then"
+            "the columns of the timeline, as they were then"
         );
+        assert_eq!(samples.downsample(TimeColumns::new(7_500, 1_000, 2), most), [27, 30]);
     }
 }

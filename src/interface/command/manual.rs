@@ -138,7 +138,10 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("faults = 0", "active faults"),
     ("quorum-epoch > 1", "the epoch of the metadata quorum, which rises with each election"),
     ("acked > 100", "acknowledged records of this program's own producers"),
-    ("readable > 100", "those of them that consumers can read"),
+    (
+        "readable > 100",
+        "those of them that consumers could read; retention and compaction do not lower it",
+    ),
     ("duplicated = 0", "those of them that can be read more than once"),
     (
         "reordered = 0",

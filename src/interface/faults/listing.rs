@@ -33,6 +33,8 @@ pub struct ActiveFault {
     pub links: Vec<Link>,
     /// Its text on the card of each broker that it acts on.
     pub badges: Vec<(BrokerId, String)>,
+    /// The broker or dedicated controller whose process it has ended or suspended.
+    pub process: Option<BrokerId>,
     /// The background consumer that it acts on.
     pub consumer: Option<FaultyConsumer>,
 }
@@ -140,6 +142,10 @@ impl FaultRow<'_> {
             undo: if is_alone { heal.to_string() } else { format!("undo {inject}") },
             links,
             badges: badges(fault, &predicate, self.held),
+            process: match fault {
+                Fault::Down(id, _) | Fault::Suspended(id) => Some(*id),
+                _ => None,
+            },
             consumer: match (fault, &self.entry.group) {
                 (Fault::Consumer(name, _), Some(group)) => {
                     Some(FaultyConsumer { name: name.clone(), group: group.clone() })

@@ -9,6 +9,10 @@ use std::sync::Arc;
 /// The most producers that a view lists besides the built-in loads.
 pub const LISTED_PRODUCERS_MAX: usize = 64;
 
+/// The value of a column of a rate's chart whose time has both a silence and writes: the lowest
+/// rate above zero.
+pub const PARTLY_SILENT: u64 = 1;
+
 /// The producers, group memberships and charts of the clients in a view.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClientActivity {

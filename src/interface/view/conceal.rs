@@ -3,8 +3,8 @@
 //! Invariant: it has what an operator can observe, and neither the injected faults nor a diagnosis.
 
 use super::{
-    CausalExplanation, CausalExplanationStep, ClusterView, ExplanationSubject, GroupLagTrend,
-    HostCapabilities, TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, ChartSubject, ClusterView, ExplanationSubject,
+    GroupLagTrend, HostCapabilities, ProducerSummary, TimelineEventKind,
 };
 use crate::lesson_model::LessonFocus;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl ClusterView {
         for card in self.brokers.iter_mut().chain(&mut self.controllers) {
             card.faults.clear();
         }
-        self.own_clients = Vec::new();
+        self.conceal_own_clients();
 
         self.health.failover = None;
         self.health.diagnoses = Vec::new();
@@ -94,5 +94,23 @@ impl ClusterView {
             steps: vec![step],
             truncated: false,
         });
+    }
+
+    /// Lists the loads like any other producer, without their settings, and removes the consumers.
+    fn conceal_own_clients(&mut self) {
+        let activity = &mut self.client_activity;
+        for client in std::mem::take(&mut self.own_clients) {
+            // Only a view that was requested with producers has their charts.
+            let client_id = client.client_id();
+            let chart = ChartSubject::Rate(Arc::clone(&client_id));
+            if client.group.is_none() && activity.charts.contains_key(&chart) {
+                activity.producers.push(ProducerSummary {
+                    client_id,
+                    topics: client.topics.into_iter().map(Arc::from).collect(),
+                    records_per_s: client.acked_per_s,
+                });
+            }
+        }
+        activity.producers.sort_by(|one, other| one.client_id.cmp(&other.client_id));
     }
 }

@@ -55,6 +55,7 @@ mod scene;
 mod sql;
 pub mod status;
 mod tail;
+mod time_columns;
 mod topic_tree;
 mod topics;
 mod wall_clock;
@@ -66,7 +67,8 @@ pub use attached::{
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, NodeName, QuorumRoleView};
 pub use client_activity::{
-    ChartSubject, ClientActivity, LISTED_PRODUCERS_MAX, MemberSummary, ProducerSummary,
+    ChartSubject, ClientActivity, LISTED_PRODUCERS_MAX, MemberSummary, PARTLY_SILENT,
+    ProducerSummary,
 };
 pub use client_errors::{
     ClientError, ClientErrorKey, ClientErrorKind, ClientErrorMeaning, ClientErrorResource,
@@ -105,7 +107,7 @@ pub use messages::{
     NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
     short_client_id,
 };
-pub use own_clients::{CONSOLE_CLIENT_ID, OwnClient, is_own_client_id};
+pub use own_clients::{CONSOLE_CLIENT_ID, OWN_CLIENT_ID, OwnClient, is_own_client_id};
 pub use partition_detail::{
     FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, PartitionWriteState,
     ProducerDetailView, ReplicaLogView, TruncationStage, TruncationView, epoch_at,
@@ -133,6 +135,7 @@ pub use tail::{
     RecordFileFormat, SaveRecordsRequest, TailDirection, TailId, TailStart, TailTopicState,
     TailUpdate, TopicTailRequest, TransactionMarker,
 };
+pub use time_columns::TimeColumns;
 pub use topic_tree::{
     BrokerReplicaCounts, InternalTopicCounts, PartitionCount, TopicRowSummary, topics_to_expand,
 };
@@ -775,7 +778,7 @@ impl TimelineEventKind {
 pub struct LedgerView {
     /// Acknowledged to the producer.
     pub acked: u64,
-    /// Of those, seen readable below the high watermark.
+    /// Of those, seen readable below the high watermark. Retention and compaction do not lower it.
     pub readable: u64,
     /// Acknowledged and lost.
     pub lost: u64,
@@ -794,6 +797,9 @@ pub struct LedgerView {
     pub unacked_found: u64,
     /// Since when events are missing, so that the counts are not reliable.
     pub unknown_since_ms: Option<u64>,
+    /// A log with such records no longer starts at offset 0, so `readable` may count deleted ones.
+    #[serde(skip)]
+    pub has_deleted_records: bool,
 }
 
 /// The subject of an explanation.

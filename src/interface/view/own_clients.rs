@@ -5,6 +5,9 @@ use crate::messages::OWN_CLIENT_PREFIX;
 use kafkarium_command::values::RecordRate;
 use std::sync::Arc;
 
+/// The `client.id` of this program's commands and forms.
+pub const OWN_CLIENT_ID: &str = "kafkarium";
+
 /// A load, or a member of a group, that runs in the background.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OwnClient {
@@ -18,7 +21,7 @@ pub struct OwnClient {
     pub rate: Option<RecordRate>,
     /// The acknowledged records of a load.
     pub acked: u64,
-    /// Their rate, which the observer measures.
+    /// Their rate, which the observer measures. With `acks=0`, that of the records in the logs.
     pub acked_per_s: Rate,
     /// Whether a load is paused. The pause of a consumer is a fault.
     pub is_paused: bool,
@@ -61,5 +64,5 @@ pub const CONSOLE_CLIENT_ID: &str = "kafkarium-console";
 
 /// Whether a `client.id` is that of a command of this program, or of one of its loads.
 pub fn is_own_client_id(id: &str) -> bool {
-    id == "kafkarium" || id.starts_with(OWN_CLIENT_PREFIX)
+    id == OWN_CLIENT_ID || id.starts_with(OWN_CLIENT_PREFIX)
 }

@@ -568,6 +568,7 @@ fn w_explains_the_subject_of_the_headline() {
         text: "clock of 2 +5 s".into(),
         since_ms: 0,
         undo: "clock skew 2 +0s".into(),
+        process: None,
         consumer: None,
         links: Vec::new(),
     };

@@ -17,6 +17,7 @@ fn the_fault_count_is_shown_at_every_width() {
                 text: "clock of 2 +5 s".into(),
                 since_ms: 0,
                 undo: "clock skew 2 +0s".into(),
+                process: None,
                 consumer: None,
                 links: Vec::new(),
             };

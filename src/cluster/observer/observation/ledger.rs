@@ -64,10 +64,11 @@ impl ObservedLedger {
     /// The ledger's counts with the losses of both reports. `unknown_since_ms` is the time of the
     /// first gap in the events.
     pub(crate) fn view(&self, unknown_since_ms: Option<u64>) -> Option<LedgerView> {
-        let counts = self.report.as_ref()?.counts;
+        let LedgerReport { counts, has_deleted_records, .. } = *self.report.as_ref()?;
         Some(LedgerView {
             lost: self.lost_count(),
             unknown_since_ms: unknown_since_ms.or(counts.unknown_since_ms),
+            has_deleted_records,
             ..counts
         })
     }

@@ -13,8 +13,8 @@ use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::{ClusterEventJson, EventPage, event_to_json};
 use kafkarium_view::{
-    ClusterTime, LocalTimeZone, Timeline, TimelineEvent, TimelineEventKind, ViewRequest,
-    ViewTimeMode, WallClockHistory, format_time_range,
+    ClusterTime, LocalTimeZone, TimeColumns, Timeline, TimelineEvent, TimelineEventKind,
+    ViewRequest, ViewTimeMode, WallClockHistory, format_time_range,
 };
 use std::sync::Arc;
 
@@ -225,11 +225,11 @@ impl ObservedTimeline {
         let most = |samples: &[u32]| samples.iter().copied().max().unwrap_or(0);
         let mean = |samples: &[u64]| samples.iter().sum::<u64>() / (samples.len() as u64).max(1);
         let window_ms = request.window_ms;
-        let columns = request.strip_samples;
+        let columns = TimeColumns::new(end_ms, window_ms, request.strip_samples);
         Timeline {
             end_ms,
-            stalls: self.stalls.downsample_until(end_ms, window_ms, columns, most),
-            bytes_in: self.bytes_in.downsample_until(end_ms, window_ms, columns, mean),
+            stalls: self.stalls.downsample(columns, most),
+            bytes_in: self.bytes_in.downsample(columns, mean),
             ..self.events.timeline(end_ms, window_ms)
         }
     }

@@ -8,6 +8,7 @@
 //! Not here: how clients become applications (`graph`).
 
 use super::first_fetches::FirstFetches;
+use crate::chart_history::ProducerReading;
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
@@ -284,6 +285,10 @@ pub struct ObservedClientTraffic {
     /// They outlive the entries of their clients, which expire while a consumer is paused.
     #[serde(skip)]
     first_fetches: Arc<FirstFetches>,
+    /// The records that the clients with each id have written. A count lasts as long as one of
+    /// these clients, and does not fall when another expires or a topic is deleted.
+    #[serde(skip)]
+    written: BTreeMap<Arc<str>, ProducerReading>,
 }
 
 impl ObservedClientTraffic {
@@ -309,12 +314,34 @@ impl ObservedClientTraffic {
             for fetch in &counts.first_fetches {
                 Arc::make_mut(&mut self.first_fetches).add(&key, *fetch);
             }
+            self.count_writes(counts, at_ms);
             Arc::make_mut(self.clients.entry(key).or_default()).apply_counts(counts, at_ms);
         }
 
+        let client_count = self.clients.len();
         self.clients.retain(|_, client| client.seen_ms + CLIENT_EXPIRY_MS >= at_ms);
         self.sample_rates(at_ms, is_gap);
         self.evict_oldest_clients();
+
+        if self.clients.len() < client_count {
+            let ids = BTreeSet::from_iter(self.clients.keys().map(|key| &key.client_id));
+            self.written.retain(|id, _| ids.contains(id));
+        }
+    }
+
+    fn count_writes(&mut self, counts: &ConnectionTrafficReport, at_ms: u64) {
+        for ((_, direction), flow) in &counts.flows {
+            if *direction == TopicTrafficDirection::Writes {
+                let new = ProducerReading { records: 0, since_ms: at_ms };
+                let id = Arc::clone(&counts.identity.client_id);
+                self.written.entry(id).or_insert(new).records += flow.records;
+            }
+        }
+    }
+
+    /// The records that the clients with an id have written.
+    pub(crate) fn written_by(&self, client_id: &str) -> ProducerReading {
+        self.written.get(client_id).copied().unwrap_or_default()
     }
 
     /// Moves the traffic of a report that was counted without a process to the client with its
@@ -446,9 +473,14 @@ impl ObservedClientTraffic {
         self.first_fetches.start_offset(member, partition, &pids, rebalanced_at, left_at)
     }
 
-    /// A copy without the first fetches, whose result the groups keep.
+    /// A copy without the first fetches and the counts of writes, whose results the groups and the
+    /// charts keep.
     pub(crate) fn clone_for_recording(&self) -> ObservedClientTraffic {
-        ObservedClientTraffic { first_fetches: Arc::default(), ..self.clone() }
+        ObservedClientTraffic {
+            clients: self.clients.clone(),
+            counted: self.counted,
+            ..ObservedClientTraffic::default()
+        }
     }
 
     fn entries_by_id_and_host(

@@ -162,6 +162,32 @@ fn a_client_keeps_its_rate_and_count_when_its_process_is_found() {
     }
 }
 
+#[test]
+fn the_count_of_a_client_id_does_not_fall_when_one_of_its_clients_expires() {
+    let flow = ConnectionTopicTraffic { records: 2, bytes: 20, at: None, timestamp_ms: START_MS };
+    let report = |connection| ConnectionTrafficReport {
+        connection: ConnectionId(connection),
+        identity: Arc::default(),
+        flows: [((id_of("orders"), TopicTrafficDirection::Writes), flow)].into(),
+        pause_ms: 0,
+        throttle_ms: 0,
+        measured: None,
+        first_fetches: Vec::new(),
+        read_replicas: Vec::new(),
+    };
+    let process_of = |ConnectionId(id)| Some(LocalProcess { pid: id as u32, name: "shop".into() });
+    let mut traffic = ObservedClientTraffic::default();
+    let mut count_at = |seconds: u64, reports: &[ConnectionTrafficReport]| {
+        let moment = ClusterTime { at_ms: seconds * 1_000, ..ClusterTime::default() };
+        traffic.apply_counts(reports, process_of, &moment);
+        (traffic.clients().count(), traffic.written_by("").records)
+    };
+
+    assert_eq!(count_at(1, &[report(1), report(2)]), (2, 4));
+    assert_eq!(count_at(70, &[report(2)]), (1, 6));
+    assert_eq!(count_at(140, &[]), (0, 0), "it ends with the last client");
+}
+
 fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsumerGroup {
     let member = |client: &&str| (Arc::from(*client), Arc::from("/127.0.0.1"));
     let waiting = |(topic, records): &(&str, u64)| {

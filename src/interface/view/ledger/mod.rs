@@ -124,6 +124,9 @@ pub struct LedgerReport {
     /// The lost records of each topic that has some. Earlier recordings lack them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub lost_by_topic: BTreeMap<String, u64>,
+    /// [`LedgerView::has_deleted_records`], which the observer sets and recordings store here.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_deleted_records: bool,
     /// The readable records of each partition.
     #[serde(skip)]
     pub readable_in: RecordsByPartition,
@@ -158,6 +161,7 @@ impl LedgerReport {
             unacked_sent: one.unacked_sent + two.unacked_sent,
             unacked_found: one.unacked_found + two.unacked_found,
             unknown_since_ms: one.unknown_since_ms.into_iter().chain(two.unknown_since_ms).min(),
+            has_deleted_records: false,
         };
 
         for (partition, count) in other.readable_in.iter() {
@@ -177,6 +181,7 @@ impl LedgerReport {
             lost: self.lost.or(other.lost),
             own_losses: None,
             lost_with_acks_1: self.lost_with_acks_1 + other.lost_with_acks_1,
+            has_deleted_records: false,
             readable_in: self.readable_in,
         }
     }
@@ -533,6 +538,7 @@ impl Ledger {
             lost: self.first_loss(),
             own_losses: None,
             lost_with_acks_1,
+            has_deleted_records: false,
             readable_in: Arc::clone(&self.readable_in),
             reprocessed: Arc::clone(self.processed.reprocessed()),
         }

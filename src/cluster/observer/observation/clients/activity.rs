@@ -11,7 +11,7 @@ use crate::pipelines::is_observer_client;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_view::{
     ChartSubject, ClientActivity, ClusterView, LISTED_PRODUCERS_MAX, MemberSummary, OwnClient,
-    ProducerSummary,
+    ProducerSummary, Rate, TimeColumns,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ const COMMAND_SECONDS_MIN: usize = 4;
 /// The writes of all clients with one client id.
 #[derive(Default)]
 struct ProducerTotals<'a> {
-    reading: ProducerReading,
+    records_per_s: Rate,
     topics: BTreeSet<&'a str>,
     last_write_ms: u64,
 }
@@ -52,10 +52,13 @@ impl<'a> ActivityReader<'a> {
     /// What each load and each other producer has written, by client id.
     pub(crate) fn producer_readings(&self) -> Vec<(Arc<str>, ProducerReading)> {
         let loads = self.loads().map(|load| {
-            (load.client_id(), ProducerReading { records: load.acked, mean: load.acked_per_s })
+            let records = self.clients.records_of_load(load);
+            (load.client_id(), ProducerReading { records, since_ms: 0 })
         });
-        let others = self.other_producers().into_iter();
-        loads.chain(others.map(|(id, totals)| (Arc::clone(id), totals.reading))).collect()
+        let others = self.other_producers().into_keys();
+        loads
+            .chain(others.map(|id| (Arc::clone(id), self.clients.traffic.written_by(id))))
+            .collect()
     }
 
     /// The activity that belongs to the groups, the errors and the timeline of a view.
@@ -63,14 +66,14 @@ impl<'a> ActivityReader<'a> {
         let mut others = Vec::from_iter(self.other_producers());
         let omitted_producers = others.len().saturating_sub(LISTED_PRODUCERS_MAX);
         if omitted_producers > 0 {
-            others.sort_by_key(|(_, totals)| Reverse(totals.reading.mean));
+            others.sort_by_key(|(_, totals)| Reverse(totals.records_per_s));
             others.truncate(LISTED_PRODUCERS_MAX);
             others.sort_by_key(|(id, _)| *id);
         }
         let producers = Vec::from_iter(others.into_iter().map(|(id, totals)| ProducerSummary {
             client_id: Arc::clone(id),
             topics: totals.topics.into_iter().map(Arc::from).collect(),
-            records_per_s: totals.reading.mean,
+            records_per_s: totals.records_per_s,
         }));
 
         let groups = view.group_summaries.iter().flat_map(|groups| &groups.rows);
@@ -80,9 +83,10 @@ impl<'a> ActivityReader<'a> {
         let other_ids = producers.iter().map(|producer| Arc::clone(&producer.client_id));
         let rates = self.loads().map(OwnClient::client_id).chain(other_ids).map(ChartSubject::Rate);
         let end_ms = view.timeline.end_ms.max(view.at_ms);
+        let columns = TimeColumns::new(end_ms, view.timeline.window_ms, columns);
         let mut charts = BTreeMap::new();
         for subject in rates.chain(groups.into_iter().map(ChartSubject::Lag)) {
-            let chart = self.charts.chart(&subject, end_ms, view.timeline.window_ms, columns);
+            let chart = self.charts.chart(&subject, columns);
             charts.insert(subject, chart);
         }
 
@@ -104,8 +108,7 @@ impl<'a> ActivityReader<'a> {
                     && let Some(topic) = self.image.topics.get(topic)
                 {
                     let totals = producers.entry(&key.client_id).or_default();
-                    totals.reading.records += stream.record_count();
-                    totals.reading.mean += stream.records_per_s();
+                    totals.records_per_s += stream.records_per_s();
                     totals.topics.insert(&topic.name);
                     totals.last_write_ms =
                         totals.last_write_ms.max(stream.last_transfer_ms().unwrap_or(0));

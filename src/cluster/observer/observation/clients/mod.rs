@@ -87,13 +87,22 @@ impl ObservedClients {
         let mut before = std::mem::take(&mut self.load_rates);
         for load in clients.iter_mut().filter(|client| client.group.is_none()) {
             let mut meter = before.remove(&load.name).unwrap_or_default();
-            meter.record(now_ms, load.acked);
+            meter.record(now_ms, self.records_of_load(load));
             load.acked_per_s = meter.rate();
             self.load_rates.insert(Arc::clone(&load.name), meter);
             self.loads_seen_ms.insert(load.client_id(), now_ms);
         }
         self.loads_seen_ms.retain(|_, seen_ms| now_ms < *seen_ms + 2 * CLIENT_EXPIRY_MS);
         self.own = clients;
+    }
+
+    /// The acknowledged records of a load. With `acks=0` it has none, so the brokers' count
+    /// applies.
+    fn records_of_load(&self, load: &OwnClient) -> u64 {
+        match load.acked {
+            0 => self.traffic.written_by(&load.client_id()).records,
+            acked => acked,
+        }
     }
 
     /// Whether an attached cluster has reported that it has no client quota.

@@ -562,8 +562,13 @@ impl EventRing {
                 && new.cause.is_some()
                 && entry.cause == new.cause
                 && entry.last_at_ms.abs_diff(new.at_ms) <= REPAIR_WINDOW_MS;
+            // Each topic of one request names an event of the previous topic as its cause.
+            let is_same_request = new.kind == TimelineEventKind::TopicChanged
+                && entry.event.broker == new.event.broker
+                && entry.last_at_ms == new.at_ms;
             (entry.kind, entry.detail) == (new.kind, new.detail)
                 && (is_same_repair
+                    || is_same_request
                     || is_next_step
                     || (distance_ms <= MERGE_WINDOW_MS && entry.cause == new.cause))
                 && entry.is_log_damage == new.is_log_damage

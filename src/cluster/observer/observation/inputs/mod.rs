@@ -127,7 +127,14 @@ impl Observer {
     }
 
     /// Sets the active faults, the newest first, and ends the events of all others.
-    pub fn set_faults(&mut self, faults: Vec<ActiveFault>) {
+    pub fn set_faults(&mut self, mut faults: Vec<ActiveFault>) {
+        // The list of faults does not know which nodes are dedicated controllers.
+        for fault in &mut faults {
+            if let Some(id) = fault.process {
+                fault.text = format!("{} {}", self.brokers.name_of(id), fault.label);
+            }
+        }
+
         if self.faults.set_active(faults, &mut self.timeline) {
             self.brokers.set_fault_badges(self.faults.active());
             self.changes.record_state_change();
@@ -204,9 +211,10 @@ impl Observer {
     /// Sets the newest report of the ledger.
     pub fn set_ledger_report(&mut self, mut report: Option<LedgerReport>) {
         if let Some(report) = &mut report {
-            // A recording needs only the sum.
-            report.counts.unavailable =
-                self.partitions.count_unavailable(&std::mem::take(&mut report.readable_in));
+            // A recording needs only these results.
+            let readable_in = std::mem::take(&mut report.readable_in);
+            report.counts.unavailable = self.partitions.count_unavailable(&readable_in);
+            report.has_deleted_records = self.partitions.has_deleted_records(&readable_in);
         }
 
         if report.as_ref() != self.ledger.report() {

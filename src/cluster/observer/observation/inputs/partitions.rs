@@ -2,11 +2,11 @@
 
 use super::super::Observer;
 use super::super::event_ring::NewClusterEvent;
-use super::super::partition::ObservedPartition;
+use super::super::partition::{ObservedPartition, Takeover};
 use super::super::partitions::PartitionSeverityChange;
 use kafkarium_engine::log::StoredLog;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{PartitionSeverity, TimelineEventKind};
+use kafkarium_view::{BrokerState, PartitionSeverity, TimelineEventKind};
 use std::collections::BTreeSet;
 
 /// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed
@@ -119,17 +119,30 @@ impl Observer {
         events.add_or_merge(stall);
     }
 
-    /// Counts a partition of a user's topic for the outage of the broker that has led it, if
-    /// another one has taken over.
+    /// Notes that another broker has taken over a partition, if one has. A partition of a user's
+    /// topic counts for the outage of the broker that has led it.
     pub(in crate::observation) fn record_leader_change(
         &mut self,
         id: PartitionId,
         deposed: Option<BrokerId>,
         at_ms: u64,
     ) {
-        if let Some(broker) = deposed
-            && self.partitions.get(id).is_some_and(|partition| !partition.name.is_internal())
-        {
+        let Some(broker) = deposed else { return };
+
+        let leader = self.partitions.get(id).and_then(|partition| partition.state.leader);
+        let mut involved = [broker].into_iter().chain(leader).filter_map(|id| self.brokers.get(id));
+        let has_outage = self.host.is_attached() || involved.any(|node| node.outage.is_some());
+        let takeover = match self.brokers.get(broker).map(|node| &node.state) {
+            Some(BrokerState::Starting) if !has_outage => Takeover::BeforeStart,
+            Some(BrokerState::Running) if !has_outage => Takeover::WithoutOutage,
+            _ => Takeover::AfterOutage,
+        };
+        let is_internal = self.update_partition(id, |partition| {
+            partition.record_takeover(at_ms, takeover);
+            Some(partition.name.is_internal())
+        });
+
+        if is_internal == Some(false) {
             self.brokers.record_leader_change(broker, self.timeline.events().since_ms, at_ms);
         }
     }

@@ -839,4 +839,10 @@ impl ObservedPartitions {
         });
         leaderless.map(|(_, count)| count).sum()
     }
+
+    /// Whether the log of one of these partitions no longer starts at offset 0.
+    pub(super) fn has_deleted_records(&self, records: &RecordsByPartition) -> bool {
+        let mut known = records.keys().filter_map(|name| self.by_name(&name.topic, name.partition));
+        known.any(ObservedPartition::has_deleted_records)
+    }
 }

@@ -43,6 +43,17 @@ pub(crate) enum BrokerAvailability {
     OnlyListed,
 }
 
+/// The circumstances in which a broker takes over a partition from another one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Takeover {
+    /// The former leader has not served clients since its cluster started.
+    BeforeStart,
+    /// It runs, and neither of the two has had an outage.
+    WithoutOutage,
+    /// One of them is or has been down or fenced, or nothing is known of their start.
+    AfterOutage,
+}
+
 /// The states of all brokers.
 pub(crate) type LivenessByBroker = BTreeMap<BrokerId, BrokerAvailability>;
 
@@ -153,6 +164,9 @@ pub(crate) struct ObservedPartition {
     /// When the leader took over from another broker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     leader_changed_ms: Option<u64>,
+    /// Its preferred replica has not led it since the start of the cluster.
+    #[serde(skip)]
+    has_interim_leader: bool,
     /// The last leader, even if there is none now.
     pub(crate) last_leader: Option<BrokerId>,
     pub(crate) election: Option<(EventIdAndTime, PartitionElectionReason)>,
@@ -202,6 +216,7 @@ impl ObservedPartition {
             replica_reports: Vec::with_capacity(state.replicas.len()),
             leader_since_ms: at_ms,
             leader_changed_ms: None,
+            has_interim_leader: state.leader != state.replicas.first().copied(),
             last_leader: state.leader,
             election: None,
             isr_change: None,
@@ -285,9 +300,32 @@ impl ObservedPartition {
 
         // A time without a leader is no change yet, and neither is the return of the same one.
         let leader = leader?;
-        let deposed = self.last_leader.replace(leader).filter(|before| *before != leader)?;
-        self.leader_changed_ms = Some(at_ms);
-        Some(deposed)
+        if self.last_leader.is_none() {
+            self.has_interim_leader = Some(&leader) != self.state.replicas.first();
+        }
+        self.last_leader.replace(leader).filter(|before| *before != leader)
+    }
+
+    /// Notes that the leader has taken over from another broker. While a cluster starts again, its
+    /// first broker leads every partition until the preferred leaders are there. Neither of these
+    /// two changes makes a leader new.
+    pub(crate) fn record_takeover(&mut self, at_ms: u64, takeover: Takeover) {
+        let is_preferred = self.state.leader == self.state.replicas.first().copied();
+        let is_part_of_start = match takeover {
+            Takeover::BeforeStart => true,
+            Takeover::WithoutOutage => self.has_interim_leader && is_preferred,
+            Takeover::AfterOutage => false,
+        };
+
+        self.has_interim_leader = is_part_of_start && !is_preferred;
+        if !is_part_of_start {
+            self.leader_changed_ms = Some(at_ms);
+        }
+    }
+
+    /// Whether the log of a replica no longer starts at offset 0.
+    pub(crate) fn has_deleted_records(&self) -> bool {
+        self.replica_reports.iter().any(|report| report.log_start > 0)
     }
 
     /// Notes an election, which may have found no leader. `has_former_died`: the process of the

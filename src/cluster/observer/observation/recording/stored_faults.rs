@@ -20,6 +20,8 @@ struct StoredFault {
     identity: Option<StoredIdentity>,
     #[serde(default)]
     consumer: Option<FaultyConsumer>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    process: Option<BrokerId>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -43,13 +45,24 @@ pub(crate) fn serialize<S: Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     serializer.collect_seq(faults.iter().map(|fault| {
-        let ActiveFault { ids, kind, text, label, since_ms, undo, links, badges: _, consumer } =
-            fault.clone();
+        let ActiveFault {
+            ids,
+            kind,
+            text,
+            label,
+            since_ms,
+            undo,
+            links,
+            badges: _,
+            process,
+            consumer,
+        } = fault.clone();
         StoredFault {
             active: StoredDescription { kind: kind.glyph(), text, since_ms, undo, links },
             chips: fault_badges(fault).collect(),
             identity: Some(StoredIdentity { ids, kind, label }),
             consumer,
+            process,
         }
     }))
 }
@@ -71,6 +84,7 @@ pub(crate) fn deserialize<'de, 'a, D: Deserializer<'de>>(
             undo,
             links,
             badges,
+            process: stored.process,
             consumer: stored.consumer,
         }
     };

@@ -266,3 +266,25 @@ fn tolerated_faults_are_each_explained_with_their_effect() {
     assert!(steps[1].starts_with("Clock of 2 +5 s: it stamps records"), "{steps:?}");
     assert!(steps[2].starts_with("Link 1 ⇄ 3 cut: messages over it are lost"), "{steps:?}");
 }
+
+#[test]
+fn the_elections_of_a_start_make_no_leader_new_and_a_later_one_does() {
+    let mut host = FakeHost::new(1);
+    let elect = |host: &mut FakeHost, leader| {
+        host.advance(100);
+        host.change(orders(0), |state| {
+            state.leader = Some(broker_id(leader));
+            state.leader_epoch += 1;
+        });
+        host.report_snapshots();
+        host.view().rows.rows[0].leader_changed_ms
+    };
+
+    host.observer.set_broker_state(broker_id(1), BrokerState::Starting, None);
+    assert_eq!(elect(&mut host, 2), None, "broker 2 is the first to start");
+    host.observer.set_broker_state(broker_id(1), BrokerState::Running, None);
+    assert_eq!(elect(&mut host, 1), None, "the preferred leader returns");
+
+    assert_eq!(elect(&mut host, 2), Some(host.now_ms));
+    assert_eq!(elect(&mut host, 1), Some(host.now_ms));
+}

@@ -6,7 +6,7 @@ use crate::observation::recorder::{
     ClusterStateRecorder, FRAME_INTERVAL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, RecordingLimits,
 };
 use kafkarium_faults::{FaultCategory, FaultId};
-use kafkarium_view::{ChartSubject, GroupsViewParameters, OwnClient};
+use kafkarium_view::{ChartSubject, GroupsViewParameters, OwnClient, TimeColumns};
 
 /// A cluster whose observer is recorded after every round.
 struct RecordedHost {
@@ -106,12 +106,12 @@ fn the_past_and_a_file_have_the_charts_of_the_present() {
     let now_ms = recorded.host.now_ms;
     let subject = ChartSubject::Rate(load.client_id());
     let request = ViewRequest {
-        client_activity: Some(3),
-        window_ms: 15_000,
+        client_activity: Some(4),
+        window_ms: 20_000,
         end_ms: Some(now_ms),
         ..ViewRequest::default()
     };
-    let expected = [Some(100_000), Some(20_000), Some(20_000)];
+    let expected = [100_000, 20_000, 20_000, 20_000].map(Some);
     assert_eq!(
         recorded.view_at(now_ms - 12_000, request).client_activity.charts[&subject],
         expected
@@ -119,7 +119,8 @@ fn the_past_and_a_file_have_the_charts_of_the_present() {
 
     let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("a file");
     let (_, present) = ClusterStateRecording::from_reader(&file[..]).expect("read").into_parts();
-    assert_eq!(present.timeline.charts().chart(&subject, now_ms, 15_000, 3), expected);
+    let columns = TimeColumns::new(now_ms, 20_000, 4);
+    assert_eq!(present.timeline.charts().chart(&subject, columns), expected);
 }
 
 #[test]
