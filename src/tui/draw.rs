@@ -128,10 +128,11 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     } else {
         (model.screen_spec().draw)(pen, model, view, frame);
         // A screen may have drawn below its body.
-        pen.clear(frame.timeline, ThemeBackgroundRole::Canvas);
+        let area = model.timeline_area(view, frame);
+        pen.clear(area.whole, ThemeBackgroundRole::Canvas);
         let is_focused =
             model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
-        timeline::draw(pen, &frame, view, model.cluster.event, is_focused);
+        timeline::draw(pen, &frame, area, view, model.cluster.event, is_focused);
     }
 
     if matches!(view.clock, ViewTimeMode::Rewound { .. }) {

@@ -361,10 +361,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             backend.submit_command(&line);
             None
         }
-        Cmd::Produce(draft) => {
-            backend.produce(&draft);
-            None
-        }
+        Cmd::Produce(draft) => Some(Msg::WriteStarted(backend.produce(&draft), Box::new(draft))),
 
         Cmd::RequestForecast(line) => {
             let mut effect = backend.predict_effect(&line);

@@ -270,11 +270,16 @@ fn draw_sim_info(
 fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
     let host = format!("{} · {}", view.host.name, pluralize(view.brokers.len() as u64, "broker"));
-    let all = &view.host.bootstrap_servers;
+    let all = &working_servers_first(view).join(",");
     let first = first_working_server(view);
     let more = all.split(',').count().saturating_sub(1);
     let short = if more > 0 { format!("{first} +{more}") } else { first.to_string() };
-    let range = format_port_range(all).unwrap_or_else(|| short.clone());
+    // A user who types the first port of the range has to reach a broker.
+    let range = match &view.host.bootstrap_servers {
+        servers if servers.split(',').next() == Some(first) => format_port_range(servers),
+        _ => None,
+    };
+    let range = range.unwrap_or_else(|| short.clone());
     let http = view.host.http.as_deref().unwrap_or_default();
     // Most HTTP clients are on this machine and need only the port.
     let http_port =
@@ -333,14 +338,19 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
 
 /// The first bootstrap server whose broker is not known to be down, or else the first of all.
 pub(crate) fn first_working_server(view: &ClusterView) -> &str {
-    let is_down = |server: &str| {
+    working_servers_first(view)[0]
+}
+
+/// The bootstrap servers, at least one, with those last whose brokers are known to be down.
+fn working_servers_first(view: &ClusterView) -> Vec<&str> {
+    let is_down = |server: &&str| {
         let port = server.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
         view.brokers.iter().any(|card| Some(card.port) == port && !card.state.is_responsive())
     };
 
-    let mut servers = view.host.bootstrap_servers.split(',');
-    let working = servers.clone().find(|server| !is_down(server));
-    working.or_else(|| servers.next()).unwrap_or_default()
+    let mut servers = Vec::from_iter(view.host.bootstrap_servers.split(','));
+    servers.sort_by_key(is_down);
+    servers
 }
 
 /// `localhost:9092–9096` for servers of one host with ports in a row.

@@ -22,7 +22,7 @@ use super::selection::SelectionTracker;
 use super::theme::{ColorDepth, Theme};
 use super::update::kill_preview::{self, KillPreview};
 use super::widgets::ledger_row;
-use super::widgets::timeline::{HISTORIES_FROM_ROWS, TimeAxis};
+use super::widgets::timeline::{HISTORIES_FROM_ROWS, TimeAxis, TimelineArea};
 use kafkarium_command::CommandDoc;
 use kafkarium_view::{
     ClusterView, ExplanationSubject, LocalTimeZone, PartitionRow, RecordPosition, TailDirection,
@@ -287,6 +287,13 @@ impl Model {
         }
     }
 
+    /// The rows of the timeline, with those that the first screen does not need.
+    pub(crate) fn timeline_area(&self, view: &ClusterView, frame: ScreenLayout) -> TimelineArea {
+        let is_first_screen = self.screen == Screen::Cluster;
+        let spare_rows = if is_first_screen { cluster::spare_rows(self, view, frame) } else { 0 };
+        TimelineArea::new(frame, spare_rows)
+    }
+
     /// The length of the timeline. A lesson takes seconds, which would fill only a few columns of
     /// the usual length.
     fn timeline_span_ms(&self) -> u64 {
@@ -336,7 +343,7 @@ impl Model {
             end_ms: self.past.map(|past| past.end_ms),
             window_ms: self.timeline_span_ms(),
             strip_samples: if shows_histories {
-                usize::from(self.area.width.clamp(60, 240))
+                TimeAxis::new(self.area, &self.view).width().into()
             } else {
                 0
             },

@@ -5,8 +5,8 @@ use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_view::{
     ClusterView, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
-    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, TailDirection, TailUpdate,
-    TopicEncodings, TopicEncodingsRequest, TopicSummary, TopicTailRequest,
+    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailDirection,
+    TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary, TopicTailRequest,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -30,6 +30,8 @@ pub enum Msg {
     View(Arc<ClusterView>),
     /// The reply to a command.
     Reply(ConsoleCommandReply),
+    /// The cluster has begun a [`Cmd::Produce`], whose reply will have this id.
+    WriteStarted(SubmittedCommandId, Box<ProduceFormInput>),
     /// The response to [`Cmd::RequestForecast`].
     Forecast(CommandEffectPreview),
     /// The response to [`Cmd::CheckSideEffect`]; without a preview, the change has none.

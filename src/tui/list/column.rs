@@ -79,6 +79,11 @@ impl<'a> Cell<'a> {
         Cell { highlights, ..self }
     }
 
+    /// The cells of its symbol and its text.
+    pub(crate) fn width(&self) -> u16 {
+        self.glyph_width().saturating_add(width(&self.text))
+    }
+
     /// The cells of its symbol and of the blank after it.
     pub(super) fn glyph_width(&self) -> u16 {
         self.glyph.as_ref().map_or(0, |(glyph, _)| width(glyph) + 1)

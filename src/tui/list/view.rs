@@ -409,14 +409,24 @@ impl<'a, T> List<'a, T> {
             rows = below(rows, 1 + self.top_margin);
         }
 
-        // The whole name has as many rows as the longest one needs, so that the list does not move
-        // with the selection.
         let shows_whole_name = self.focus != ListFocus::Unfocused && !self.is_name_shown_elsewhere;
-        let name_column =
+        let mut name_column =
             if shows_whole_name { self.shortened_name_column(&measured) } else { None };
-        let name_rows = name_column
-            .map_or(0, |index| measured.contents[index].text.div_ceil(rows.width.max(1)));
-        rows.height -= name_rows.min(NAME_ROWS_MAX).min(rows.height.saturating_sub(1));
+        if let Some(index) = name_column {
+            if self.excerpt.is_some() {
+                // Its owner has chosen the rows, so only a shortened name gets those that are free.
+                let selected = measured.cells[index].get(self.selected);
+                if selected.is_none_or(|cell| cell.width() <= measured.widths[index]) {
+                    name_column = None;
+                }
+                rows.height = rows.height.min(u16::try_from(self.total).unwrap_or(u16::MAX));
+            } else {
+                // The whole name has as many rows as the longest one needs, so that the list does
+                // not move with the selection.
+                let name_rows = measured.contents[index].text.div_ceil(rows.width.max(1));
+                rows.height -= name_rows.min(NAME_ROWS_MAX).min(rows.height.saturating_sub(1));
+            }
+        }
 
         // Without a title or a heading, the count of the rows needs a row too.
         let has_count_row =
@@ -498,13 +508,12 @@ impl<'a, T> List<'a, T> {
         panel.with_status(status).focused(self.focus == ListFocus::Focused).draw(pen, area);
     }
 
-    /// The position of the selection, or else the number of rows that are left out. An excerpt
-    /// counts the rows that it shows.
+    /// The position of the selection, or else the number of rows that are left out.
     fn status(&self, visible: &Range<usize>) -> String {
         if let Some(Excerpt { total, omitted, .. }) = &self.excerpt
             && (1..total + omitted).contains(&visible.len())
         {
-            return format_position(visible.len() - 1, total + omitted);
+            return format!("+{} more", format_count((total + omitted - visible.len()) as u64));
         }
 
         match self.total - visible.len() {

@@ -160,16 +160,20 @@ fn add_frame(scene: &mut Scene, input: &SceneInput<'_>, card: &BrokerCard, area:
         broker: Some(card.id),
     });
 
-    let name =
-        if is_selected { format!("[broker {}]", card.id) } else { format!(" broker {} ", card.id) };
-    let name_role = if is_dead { ColorRole::Faint } else { ColorRole::Text };
-    let after_name = scene.add_text(row_inside(area, area.y, 0), &name, name_role, !is_dead);
-
     // Without a box the log shares the row, and a narrow one has no room for the word.
     let (glyph, word, role) = describe_broker(input, card);
     let words = [glyph, if has_box || area.width >= WIDE_BROKER { word } else { "" }];
     let state: String =
         words.into_iter().filter(|word| !word.is_empty()).flat_map(|word| [word, " "]).collect();
+
+    let name = match (is_selected, state.is_empty()) {
+        (true, true) => format!("[broker {}]", card.id),
+        (true, false) => format!("[broker {}] ", card.id),
+        (false, _) => format!(" broker {} ", card.id),
+    };
+    let name_role = if is_dead { ColorRole::Faint } else { ColorRole::Text };
+    let after_name = scene.add_text(row_inside(area, area.y, 0), &name, name_role, !is_dead);
+
     let state = if width(&state) > after_name.width { state.trim_end() } else { &state };
     let is_bold = role != ColorRole::Dim && role != ColorRole::Faint;
     let after_state = scene.add_text(after_name, state, role, is_bold);

@@ -8,7 +8,8 @@ use super::SceneOptions;
 use super::script::SceneScript;
 use super::traffic::UNNAMED_CLIENT;
 use kafkarium_view::{
-    BrokerCard, BrokerId, ClusterView, PartitionDetailView, SceneLayer, SceneTopicView,
+    BrokerCard, BrokerId, ClusterView, PartitionDetailView, SCENE_PARTITIONS_MAX, SceneLayer,
+    SceneTopicView,
 };
 use ratatui::layout::{Constraint, Rect};
 
@@ -81,6 +82,16 @@ impl SceneDensity {
         }
         SceneDensity { partitions: 1, has_boxes: false, rack_frames: 0, text }
     }
+}
+
+/// The rows of an area that a scene without text can fill with content, whichever topic it shows.
+pub(super) fn height_without_text(view: &ClusterView, area: Rect) -> u16 {
+    let mut cards: Vec<&BrokerCard> = view.brokers.iter().collect();
+    cards.sort_by_key(|&card| &card.rack);
+
+    let partitions = view.user_totals().partitions.clamp(1, SCENE_PARTITIONS_MAX.unsigned_abs());
+    let density = SceneDensity::choose(&cards, partitions as u16, area, SceneText::LeftOut);
+    density.height(cards.len() as u16).min(area.height)
 }
 
 /// A use of the rows that remain when every broker, the sentence and the legend have their least

@@ -232,6 +232,11 @@ impl Scene {
         }))
     }
 
+    /// The rows of an area that [`Scene::without_text`] needs. It would only pad the others.
+    pub(crate) fn height_without_text(view: &ClusterView, area: Rect) -> u16 {
+        geometry::height_without_text(view, area)
+    }
+
     fn empty(area: Rect) -> Scene {
         Scene {
             area,

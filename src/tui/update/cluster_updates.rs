@@ -169,6 +169,11 @@ fn is_clock_command(line: &str) -> bool {
 
 /// Shows the reply to a command: its output in a dialog, and otherwise a short message.
 pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) -> Vec<Cmd> {
+    for overlay in &mut model.overlays {
+        if let Dialog::Form(form) = overlay {
+            form.end_pending_write(reply.id);
+        }
+    }
     if let Some(sent) = reply.sent_record {
         records::on_record_sent(model, sent);
     }

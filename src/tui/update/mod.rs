@@ -28,6 +28,7 @@ use super::list::input as list_input;
 use super::model::{Model, PressedKeyLabel};
 use super::msg::{Cmd, DialogResponse, Msg};
 use super::notices;
+use super::overlays::form::PendingWrite;
 use super::overlays::forms::save::save_lesson_form;
 use super::overlays::{Dialog, DialogContext};
 use super::screen::Screen;
@@ -72,6 +73,12 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         Msg::Reply(reply) => {
             access::on_command_reply(model, &reply.line);
             cluster_updates::on_command_reply(model, reply)
+        }
+        Msg::WriteStarted(id, input) => {
+            if let Some(Dialog::Form(form)) = model.overlays.last_mut() {
+                form.set_pending_write(PendingWrite { id, input, since_ms: model.view.at_ms });
+            }
+            Vec::new()
         }
         Msg::Forecast(forecast) => changes::on_forecast(model, forecast),
         Msg::SideEffect(change, preview) => side_effects::on_checked(model, change, preview),

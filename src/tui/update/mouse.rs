@@ -15,7 +15,7 @@ use crate::overlays::Dialog;
 use crate::regions::{Regions, Target};
 use crate::screens::{MouseClick, MouseWheel};
 use crate::widgets::event_list;
-use crate::widgets::timeline::{self, TimeAxis};
+use crate::widgets::timeline::{TimeAxis, TimelineArea};
 use ratatui::layout::Position;
 use std::sync::Arc;
 
@@ -222,9 +222,9 @@ fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
         return Vec::new();
     };
 
-    if frame.timeline.contains(Position { x, y }) {
+    let TimelineArea { whole, events, .. } = model.timeline_area(&view, frame);
+    if whole.contains(Position { x, y }) {
         model.cluster.pane = ClusterPane::Timeline;
-        let events = timeline::event_area(frame.timeline);
         if y >= events.y {
             let lines = event_list::lines(&view, events, model.cluster.event);
             let clicked = lines.iter().find(|(row, _)| *row == y && !is_double);

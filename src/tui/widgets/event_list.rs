@@ -134,6 +134,24 @@ pub(crate) fn is_past_stall(event: &TimelineEvent) -> bool {
     event.kind == TimelineEventKind::HighWatermarkStalled && !event.ongoing
 }
 
+/// Whether an event is the start of a fault.
+pub(crate) fn is_fault(event: &TimelineEvent) -> bool {
+    use TimelineEventKind as Kind;
+    match event.kind {
+        Kind::BrokerDied
+        | Kind::BrokerStopped
+        | Kind::Suspended
+        | Kind::LinkCut
+        | Kind::LinkSlow
+        | Kind::LinkLossy
+        | Kind::DiskSlow
+        | Kind::DiskFault => true,
+        // A pause and a refused login have these kinds too, but no duration.
+        Kind::Clock | Kind::Access => event.ongoing || event.until_ms.is_some(),
+        _ => false,
+    }
+}
+
 /// Whether an event would only crowd out others: a stall that is over, or one that the events of
 /// these later lines replace.
 fn is_outdated(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
@@ -192,13 +210,40 @@ fn newest_lines(
         match lines.iter().position(can_share) {
             Some(index) => lines[index].events.insert(0, event),
             None if lines.len() < count => lines.push(EventLine::of(event)),
-            None if selected.is_none() && is_missing_cause(event, &lines) => {
-                lines[count - 1] = EventLine::of(event);
+            None if selected.is_none() => {
+                if let Some(index) = line_to_replace(event, &lines) {
+                    lines.remove(index);
+                    lines.push(EventLine::of(event));
+                }
             }
             None => {}
         }
     }
     lines
+}
+
+/// The one of these later lines that gives way to an event without room. A fault and the changes of
+/// leaders come before those of the ISR, and a fault before its other effects.
+fn line_to_replace(event: &TimelineEvent, later: &[EventLine<'_>]) -> Option<usize> {
+    use TimelineEventKind::{IsrExpanded, IsrShrunk, LeaderElected, LeaderLost};
+    let is_of_leaders = |event: &TimelineEvent| matches!(event.kind, LeaderElected | LeaderLost);
+
+    if is_fault(event) || is_of_leaders(event) {
+        let is_isr_change = |line: &EventLine<'_>| {
+            matches!(line.newest().kind, IsrShrunk | IsrExpanded)
+                && line.newest().at_ms <= event.at_ms + EFFECT_DELAY_MAX_MS
+        };
+        if let Some(index) = later.iter().rposition(is_isr_change) {
+            return Some(index);
+        }
+    }
+    if !is_missing_cause(event, later) {
+        return None;
+    }
+
+    // The newest line always stays.
+    let other = (1..later.len()).rfind(|index| !is_of_leaders(later[*index].newest()));
+    other.or(Some(later.len() - 1))
 }
 
 /// Whether an event is a fault or a repair whose effects have taken all of these later lines.
@@ -280,6 +325,21 @@ mod tests {
         let ended = "t-0 has no leader (ended after 873 ms)";
         assert_eq!(texts(&view, 80, 2, None), [ended, "kill −9 broker 2; kill −9 broker 3"]);
         assert_eq!(texts(&view, 42, 1, None), ["kill −9 broker 2; and 1 more"]);
+    }
+
+    #[test]
+    fn a_fault_and_its_new_leaders_come_before_changes_of_the_isr() {
+        use TimelineEventKind::{Fenced, IsrShrunk, LeaderElected};
+        let view = view_with(&[
+            (1_000, BrokerDied, "kill", None),
+            (1_500, Fenced, "fenced", None),
+            (1_500, LeaderElected, "leaders", None),
+            (1_500, IsrShrunk, "ISR", None),
+            (2_500, IsrShrunk, "another ISR", None),
+        ]);
+        assert_eq!(texts(&view, 80, 2, None), ["kill", "leaders"]);
+        assert_eq!(texts(&view, 80, 3, None), ["kill", "leaders", "another ISR"]);
+        assert_eq!(texts(&view, 80, 5, None).len(), 5);
     }
 
     #[test]

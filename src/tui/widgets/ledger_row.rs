@@ -87,10 +87,10 @@ fn ledger_pieces(
 ) -> Vec<StyledText<'static>> {
     let dim = theme.fg(ColorRole::Dim);
     let strong = theme.bold(ColorRole::Text);
-    let acknowledged = if length == LedgerLength::Full && ledger.acked != 1 {
-        " records acknowledged"
-    } else {
-        " acknowledged"
+    let acknowledged = match length {
+        LedgerLength::Full if ledger.acked != 1 => " records acknowledged to loads",
+        LedgerLength::Shortest => " acked to loads",
+        _ => " acknowledged to loads",
     };
     let mut pieces = vec![styled(format_count(ledger.acked), strong), styled(acknowledged, dim)];
 
@@ -101,7 +101,7 @@ fn ledger_pieces(
         if is_reader_behind { Measured::AtLeast(count) } else { Measured::Current(count) }
             .format(format_count)
     };
-    if length > LedgerLength::Shortest {
+    if length > LedgerLength::Shortest && !ledger.has_deleted_records {
         let readable = ledger.readable.saturating_sub(ledger.unavailable);
         pieces.extend([styled(format!("   {}", seen(readable)), strong), styled(" readable", dim)]);
     }
@@ -120,9 +120,6 @@ fn ledger_pieces(
         LedgerLength::Full | LedgerLength::Long => "lost, counting other programs too",
         LedgerLength::Short | LedgerLength::Shortest => "lost (all producers)",
     };
-    let is_crowded = (length == LedgerLength::Shortest
-        && ledger.unavailable + ledger.unacked_sent > 0)
-        || (length <= LedgerLength::Short && has_foreign_losses);
     let lost_count =
         view.health.lost.as_ref().map_or(Measured::Current(ledger.lost), |lost| lost.count);
     for (count, word) in [
@@ -131,7 +128,7 @@ fn ledger_pieces(
         (Measured::Current(ledger.reordered), "reordered"),
     ] {
         let is_zero = count == Measured::Current(0);
-        if is_zero && word != lost && is_crowded {
+        if is_zero && word != lost && length <= LedgerLength::Short {
             continue;
         }
         let style = if is_zero { strong } else { theme.bold(ColorRole::Dead) };

@@ -17,4 +17,4 @@ pub(crate) mod panel;
 pub(crate) mod sparkline;
 pub(crate) mod styled_text;
 pub(crate) mod text_table;
-pub(crate) mod timeline;
+pub mod timeline;

@@ -19,27 +19,6 @@ pub(crate) fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64
     }
 }
 
-/// Draws `samples` stretched or squeezed over `cells` cells (a squeezed cell shows its largest
-/// sample). `style` is called for each cell with its value; `None` leaves it empty.
-pub(crate) fn draw_resampled(
-    pen: &mut Pen<'_>,
-    x: u16,
-    y: u16,
-    cells: u16,
-    samples: &[u64],
-    style: impl Fn(u64) -> Option<Style>,
-) {
-    let top = samples.iter().copied().max().unwrap_or(0).max(1);
-    for column in 0..cells as usize {
-        let from = column * samples.len() / cells as usize;
-        let to = ((column + 1) * samples.len()).div_ceil(cells as usize).min(samples.len());
-        let value = samples[from.min(to)..to].iter().copied().max().unwrap_or(0);
-        if let Some(style) = style(value) {
-            pen.draw_text(x + column as u16, y, 1, bar_glyph(value, top), style);
-        }
-    }
-}
-
 /// The bar of a value, on a scale from 0 to `top`, which is above 0.
 pub(crate) fn bar_glyph(value: u64, top: u64) -> &'static str {
     let index = (u128::from(value) * 6).div_ceil(u128::from(top));

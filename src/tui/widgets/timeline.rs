@@ -1,8 +1,9 @@
-//! The timeline: the last events in words, below a title with a time axis that has a tick for each.
-//! In the past of a live cluster the axis stays, and a playhead moves on it.
+//! The timeline: the last events in words, below a title with a time axis that has a tick for each,
+//! and a cross for a fault. In the past of a live cluster the axis stays, and a playhead moves on
+//! it.
 //!
 //! ```text
-//! Timeline ───── { } event  Space pause ─ −60 s ──────────────────┴┴─┃ now
+//! Timeline ───── { } event  Space pause ─ −60 s ──────────────────✕┴─┃ now
 //! 12:04:29.1  kill −9 broker 2
 //! 12:04:29.7  the controller fenced broker 2
 //! ```
@@ -18,7 +19,7 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_bytes, format_count, format_round_duration, pluralize};
 use crate::pen::{Pen, longest_fitting, styled, styled_width, width};
 use crate::theme::ColorRole;
-use kafkarium_view::{ClusterView, ViewTimeMode};
+use kafkarium_view::{ClusterView, TimeColumns, ViewTimeMode};
 use ratatui::layout::Rect;
 
 /// From this height on, the timeline has the histories of stalls and of writes.
@@ -29,7 +30,7 @@ const HISTORY_ROWS: u16 = 2;
 const TEXT_PERCENT: u32 = 55;
 const TEXT_CELLS_MAX: u32 = 76;
 /// The cells at the right of the axis, for the playhead and the word beside it.
-pub(crate) const PLAYHEAD_CELLS: u16 = 6;
+const PLAYHEAD_CELLS: u16 = 7;
 
 /// The time axis: its columns and their times.
 #[derive(Debug, Clone, Copy)]
@@ -59,11 +60,14 @@ impl TimeAxis {
         self.end - self.x
     }
 
+    /// The times of its columns.
+    pub(crate) fn columns(&self) -> TimeColumns {
+        TimeColumns::new(self.now_ms, self.window_ms, self.width().into())
+    }
+
     /// The last time of a column; `None` right of the axis.
     pub(crate) fn time_at(&self, x: u16) -> Option<u64> {
-        let from_right = (self.end - 1).checked_sub(x.max(self.x))?;
-        let ago = (u64::from(from_right) * self.window_ms).div_ceil(u64::from(self.width()));
-        Some(self.now_ms.saturating_sub(ago))
+        (x < self.end).then(|| self.columns().time_of(x.saturating_sub(self.x).into()).end)
     }
 
     /// The column of the playhead: the end, or the time in the past that is shown.
@@ -77,19 +81,29 @@ impl TimeAxis {
 
     /// The column of a time, if it is visible.
     pub fn column_of(&self, at_ms: u64) -> Option<u16> {
-        let ago = self.now_ms.saturating_sub(at_ms);
-        let from_right = u128::from(ago) * u128::from(self.width()) / u128::from(self.window_ms);
-        (from_right < u128::from(self.width())).then(|| self.end - 1 - from_right as u16)
+        Some(self.x + self.columns().index_of(at_ms)? as u16)
     }
 }
 
-/// The rows of a timeline that list events.
-pub(crate) fn event_area(area: Rect) -> Rect {
-    let history_rows = if area.height >= HISTORIES_FROM_ROWS { HISTORY_ROWS } else { 0 };
-    Rect {
-        y: area.y + 1 + history_rows,
-        height: area.height.saturating_sub(1 + history_rows),
-        ..area
+/// The rows of the timeline.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct TimelineArea {
+    pub whole: Rect,
+    /// Below the axis; without height if there is no room for them.
+    histories: Rect,
+    pub events: Rect,
+}
+
+impl TimelineArea {
+    /// The rows that a frame has for it, and the `spare_rows` above them, which only events use.
+    pub(crate) fn new(frame: ScreenLayout, spare_rows: u16) -> TimelineArea {
+        let own = frame.timeline;
+        let whole = Rect { y: own.y - spare_rows, height: own.height + spare_rows, ..own };
+        let history_rows = if own.height >= HISTORIES_FROM_ROWS { HISTORY_ROWS } else { 0 };
+        let histories = Rect { y: whole.y + 1, height: history_rows, ..whole };
+        let event_rows = whole.height.saturating_sub(1 + history_rows);
+        let events = Rect { y: histories.bottom(), height: event_rows, ..whole };
+        TimelineArea { whole, histories, events }
     }
 }
 
@@ -97,26 +111,20 @@ pub(crate) fn event_area(area: Rect) -> Rect {
 pub(crate) fn draw(
     pen: &mut Pen<'_>,
     frame: &ScreenLayout,
+    TimelineArea { whole: area, histories, events }: TimelineArea,
     view: &ClusterView,
     selected: Option<u64>,
     is_focused: bool,
 ) {
-    let area = frame.timeline;
     if area.is_empty() {
         return;
     }
     let axis = TimeAxis::new(area, view);
-    let events = event_area(area);
     let axis_row = Rect { height: 1, ..area };
 
     event_list::draw(pen, events, view, selected);
-    if area.height >= HISTORIES_FROM_ROWS {
-        draw_histories(
-            pen,
-            Rect { y: axis_row.bottom(), height: HISTORY_ROWS, ..area },
-            view,
-            axis,
-        );
+    if !histories.is_empty() {
+        draw_histories(pen, histories, view, axis);
     }
 
     // With a single row, the selected event takes the place of the axis.
@@ -133,7 +141,8 @@ pub(crate) fn draw(
         }
         None => {
             let title_end = draw_axis(pen, axis_row, view, axis, is_focused);
-            draw_title(pen, frame, title_end, view, selected.is_some(), is_focused);
+            let frame = ScreenLayout { timeline: area, ..*frame };
+            draw_title(pen, &frame, title_end, view, selected.is_some(), is_focused);
         }
     }
     let x = pen.draw_text(axis.end, axis_row.y, 1, glyphs::BAR, pen.theme.bold(clock_color(view)));
@@ -238,12 +247,15 @@ fn draw_histories(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeA
     ];
     for ((label, samples, role), y) in histories.into_iter().zip(area.y..) {
         pen.draw_text_right(area.x, axis.x - 1, y, &label, theme.fg(ColorRole::Dim));
-        let style = |value: u64| Some(theme.fg(if value == 0 { ColorRole::Line } else { role }));
-        sparkline::draw_resampled(pen, axis.x, y, axis.width(), samples, style);
+        let top = highest(samples).max(1);
+        for (x, value) in (axis.x..axis.end).rev().zip(samples.iter().rev()) {
+            let style = theme.fg(if *value == 0 { ColorRole::Line } else { role });
+            pen.draw_repeated_glyph(x, y, 1, sparkline::bar_glyph(*value, top), style);
+        }
     }
 }
 
-/// Draws the length of the axis, its line with a tick for each event, and the playhead. Returns the
+/// Draws the length of the axis, its line with a mark for each event, and the playhead. Returns the
 /// first column of all that.
 fn draw_axis(
     pen: &mut Pen<'_>,
@@ -259,6 +271,10 @@ fn draw_axis(
     let events = view.timeline.events.iter().filter(|event| !event_list::is_past_stall(event));
     for column in events.filter_map(|event| axis.column_of(event.at_ms)) {
         pen.draw_text(column, row.y, 1, "┴", theme.fg(ColorRole::Dim));
+    }
+    let faults = view.timeline.events.iter().filter(|event| event_list::is_fault(event));
+    for column in faults.filter_map(|event| axis.column_of(event.at_ms)) {
+        pen.draw_text(column, row.y, 1, glyphs::DEAD, theme.bold(ColorRole::Dead));
     }
     pen.draw_text_right(row.x, axis.x, row.y, &label, label_style);
     pen.draw_text(axis.playhead_column(view), row.y, 1, glyphs::BAR, theme.bold(clock_color(view)));

@@ -114,7 +114,8 @@ fn a_click_on_an_event_selects_it_and_goes_to_its_time() {
         45,
     );
     let event = console.model.view.timeline.events.last().expect("the fault").clone();
-    let row = console.model.layout().expect("large enough").timeline.bottom() - 1;
+    let rows = console.text();
+    let row = rows.lines().position(|row| row.ends_with(&event.text)).expect("its line") as u16;
     let kind = MouseEventKind::Down(MouseButton::Left);
     console.send(Msg::Mouse(MouseEvent { kind, column: 20, row, modifiers: KeyModifiers::NONE }));
     console.refresh();

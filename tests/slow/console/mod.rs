@@ -3,6 +3,7 @@
 
 mod accidents;
 mod calm;
+mod charts;
 mod clients;
 mod columns;
 mod controllers;

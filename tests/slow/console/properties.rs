@@ -284,7 +284,7 @@ fn check_widths(mut console: SimulatedConsole) {
                 let groups = console.model.view.group_summaries.iter();
                 let omitted: usize = groups.map(|all| all.total - all.rows.len()).sum();
                 assert!(
-                    is_counted || screen.contains(&format!("of {}", list.total + omitted)),
+                    is_counted || screen.contains(&format!("+{} more", hidden + omitted)),
                     "{keys:?} {list:?}\n{screen}"
                 );
             }

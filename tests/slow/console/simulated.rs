@@ -7,6 +7,7 @@ use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
+use kafkarium_tui::driver::render_frame;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{Theme, ThemeName};
@@ -155,7 +156,8 @@ fn the_replica_of_a_dead_broker_can_be_inspected() {
 fn a_world_follows_the_mouse_that_was_pressed_on_the_timeline_and_no_other() {
     let mut sim = SimConsoles::new(7);
     sim.advance(6_000);
-    let row = sim.consoles[1].layout().expect("there is room").timeline.y;
+    let screen = kafkarium_tui::screenshot::to_text(&render_frame(&sim.consoles[1]));
+    let row = screen.lines().position(|row| row.starts_with(" Timeline")).expect("an axis") as u16;
     let mouse = |sim: &mut SimConsoles, kind: fn(MouseButton) -> MouseEventKind, (column, row)| {
         let event = MouseEvent {
             kind: kind(MouseButton::Left),

@@ -27,9 +27,10 @@ use crate::regions::FormPart;
 use crate::theme::Theme;
 use crate::widgets::styled_text::StyledLine;
 use field::FieldValue;
-use kafkarium_command::Reply;
+use kafkarium_command::{ProduceFormInput, Reply};
 use kafkarium_view::{
-    ClusterView, PlacementPreviewRequest, TopicEncodings, TopicEncodingsRequest, TopicSummary,
+    ClusterView, PlacementPreviewRequest, SubmittedCommandId, TopicEncodings,
+    TopicEncodingsRequest, TopicSummary,
 };
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -71,6 +72,17 @@ pub(crate) trait FormContent: Debug + Send + Sync {
         }
     }
 
+    /// Rows of at most `cells` cells on what it has sent. They replace the help of a field.
+    fn status(
+        &self,
+        _form: &Form,
+        _view: &ClusterView,
+        _theme: &Theme,
+        _cells: u16,
+    ) -> Vec<StyledLine> {
+        Vec::new()
+    }
+
     /// Rows of at most `cells` cells below the commands.
     fn details(
         &self,
@@ -102,6 +114,15 @@ pub(crate) trait FormContent: Debug + Send + Sync {
     }
 }
 
+/// Records that a form has sent, and that have no reply yet.
+#[derive(Debug, Clone)]
+pub(crate) struct PendingWrite {
+    pub id: SubmittedCommandId,
+    pub input: Box<ProduceFormInput>,
+    /// When they were sent, in cluster time.
+    pub since_ms: u64,
+}
+
 /// The state of a form.
 #[derive(Debug, Clone)]
 pub struct Form {
@@ -117,6 +138,8 @@ pub struct Form {
     forecast: Option<CommandEffectPreview>,
     /// The line of the last query, and its reply.
     reply: Option<(String, Reply)>,
+    /// The last write, until its reply.
+    pending_write: Option<PendingWrite>,
 }
 
 impl Form {
@@ -130,6 +153,7 @@ impl Form {
             encodings: None,
             forecast: None,
             reply: None,
+            pending_write: None,
         };
         form.set_focus(0);
         form
@@ -229,6 +253,19 @@ impl Form {
 
     pub(crate) fn set_reply(&mut self, line: &str, reply: Reply) {
         self.reply = Some((line.to_owned(), reply));
+    }
+
+    pub(crate) fn pending_write(&self) -> Option<&PendingWrite> {
+        self.pending_write.as_ref()
+    }
+
+    pub(crate) fn set_pending_write(&mut self, write: PendingWrite) {
+        self.pending_write = Some(write);
+    }
+
+    /// Notes the reply to a command, which may be its write.
+    pub(crate) fn end_pending_write(&mut self, id: SubmittedCommandId) {
+        self.pending_write.take_if(|write| write.id == id);
     }
 
     /// Whether its content and the choices of other fields let a field exist.

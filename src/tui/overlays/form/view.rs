@@ -124,8 +124,10 @@ impl Form {
             Some(mark @ (Validation::Warning(_) | Validation::Invalid(_))) => mark.mark(),
             _ => (self.fields[self.focus].help.to_owned(), ColorRole::Dim),
         };
-        let mut lines: Vec<StyledLine> =
-            wrap(&help, cells).into_iter().map(|text| row(text, role)).collect();
+        let mut lines = self.content.status(self, view, theme, cells);
+        if lines.is_empty() || role != ColorRole::Dim {
+            lines.extend(wrap(&help, cells).into_iter().map(|text| row(text, role)));
+        }
 
         let commands = self.command_lines();
         let server = view.host.kafka_tool_options();

@@ -1,12 +1,13 @@
 //! The form that produces: one record, several, a steady load, or a copy of a record.
 //!
-//! Invariant: typed text reaches a topic with a schema only encoded, unless the user chooses plain
-//! text.
+//! Invariants: typed text reaches a topic with a schema only encoded, unless the user chooses plain
+//! text. A write that still waits for its acknowledgement is not sent again.
 
 use super::resend::{EditableResendKeyOrValue, ResendFormRecord};
 use super::{TOPIC, topic_field, topic_requests, topic_suggestions, validate_existing_topic};
+use crate::glyphs;
 use crate::msg::{Cmd, DialogResponse, UncheckedChange};
-use crate::overlays::form::{Field, Form, FormContent, Validation};
+use crate::overlays::form::{Field, Form, FormContent, PendingWrite, Validation};
 use crate::pen::{styled, to_single_line, wrap};
 use crate::theme::{ColorRole, Theme};
 use crate::typed_values::{parse_rate, without_separators};
@@ -17,7 +18,10 @@ use kafkarium_command::{
     Acks, Command, CommandParseError, DisplayRecord, ProduceFormInput, ProduceOrStopCommand,
     ProduceRecordsCommandArgs, RawRecordFields, split_words,
 };
-use kafkarium_view::{ClusterView, FieldEncoding, TopicEncodings, TopicEncodingsRequest};
+use kafkarium_view::{
+    ClientError, ClientErrorResource, ClusterView, FieldEncoding, OWN_CLIENT_ID, TopicEncodings,
+    TopicEncodingsRequest,
+};
 
 const ONCE: &str = "once";
 const SEVERAL_TIMES: &str = "several times";
@@ -338,6 +342,43 @@ impl FormContent for ProduceForm {
         label != ENCODING || has_schema(form) || is_unknown()
     }
 
+    fn status(
+        &self,
+        form: &Form,
+        view: &ClusterView,
+        theme: &Theme,
+        cells: u16,
+    ) -> Vec<StyledLine> {
+        let Some(write) = form.pending_write() else { return Vec::new() };
+
+        let seconds = view.at_ms.saturating_sub(write.since_ms) / 1_000;
+        let time = if seconds == 0 { String::new() } else { format!(" for {seconds} s") };
+        let waiting = format!(
+            "{} The write is waiting{time}. {} does not send it again.",
+            glyphs::STARTING,
+            glyphs::ENTER
+        );
+        let mut sentences = vec![(waiting, ColorRole::Lag)];
+
+        if let Some(error) = error_of_write(view, write) {
+            let text = format!(
+                "{} {} on {}. {}",
+                glyphs::ATTENTION,
+                error.key.kind.name(),
+                error.location(),
+                error.key.kind.meaning().reason
+            );
+            sentences.push((text, ColorRole::Dead));
+        }
+
+        let mut lines = Vec::new();
+        for (sentence, role) in sentences {
+            let rows = wrap(&sentence, cells).into_iter();
+            lines.extend(rows.map(|row| vec![styled(row, theme.fg(role))]));
+        }
+        lines
+    }
+
     fn details(&self, form: &Form, _: &ClusterView, theme: &Theme, cells: u16) -> Vec<StyledLine> {
         let sentences = ["key", "value"].into_iter().filter_map(|label| {
             let encoding = chosen_encoding(form, label)?;
@@ -359,9 +400,25 @@ impl FormContent for ProduceForm {
             };
         }
 
+        let input = self.input(form);
+        if form.pending_write().is_some_and(|write| *write.input == input) {
+            return DialogResponse::stay_open();
+        }
+
         // It stays open for the next record, unless it has sent a copy.
-        DialogResponse { close: self.resend.is_some(), cmds: vec![check_records(self.input(form))] }
+        DialogResponse { close: self.resend.is_some(), cmds: vec![check_records(input)] }
     }
+}
+
+/// The newest error that the brokers have returned for a write.
+fn error_of_write<'a>(view: &'a ClusterView, write: &PendingWrite) -> Option<&'a ClientError> {
+    let topic = ClientErrorResource::Topic(write.input.topic.as_str().into());
+    let errors = view.health.client_errors.iter().filter(|error| {
+        error.key.is_of_client(OWN_CLIENT_ID)
+            && error.key.resource == topic
+            && error.last_ms >= write.since_ms
+    });
+    errors.max_by_key(|error| error.last_ms)
 }
 
 /// The request that writes the records of a form, after a check for side effects.

@@ -1,7 +1,8 @@
 //! The rows of the list of clients: their order, their errors, and which of them get the room.
 //!
 //! Invariants: producers come first, then the groups with their built-in members, and last the
-//! errors of clients without a row. An error moves no row.
+//! errors of clients without a row. An error moves no row. One that clients retry leaves once
+//! their requests succeed again.
 //!
 //! Not here: how a row is drawn (`clients`).
 
@@ -11,14 +12,18 @@ use crate::list::{Cell, Column, HostSortKey, List, ListOrder};
 use crate::model::Model;
 use crate::theme::ColorRole;
 use kafkarium_view::{
-    ClientError, ClientErrorKey, ClientErrorResource, ClusterView, GroupSummary, GroupSummaryOrder,
-    GroupSummarySort, OwnClient, ProducerSummary, Rate, short_client_id,
+    ClientError, ClientErrorKey, ClientErrorResource, ClientErrorSeverity, ClusterView, GroupState,
+    GroupSummary, GroupSummaryOrder, GroupSummarySort, OwnClient, ProducerSummary, Rate,
+    short_client_id,
 };
 use std::sync::Arc;
 
 /// The names of the producers' orders.
 const BY_NAME: &str = "name";
 const BY_RATE: &str = "rate";
+
+/// A client repeats a request that has failed within this time, in milliseconds.
+const RETRY_MS: u64 = 2_000;
 
 /// What a row shows.
 #[derive(Clone, Copy)]
@@ -67,26 +72,37 @@ impl<'a> ClientItem<'a> {
         }
     }
 
-    /// Its errors, the worst first. A group has those of all its members.
+    /// Its recent errors, the worst first. A group has those of all its members.
     pub(super) fn errors(self, view: &'a ClusterView) -> impl Iterator<Item = &'a ClientError> {
         view.health.client_errors.iter().filter(move |error| self.has_error(view, &error.key))
+    }
+
+    /// Those of them that its row shows.
+    pub(super) fn unresolved_errors(
+        self,
+        view: &'a ClusterView,
+    ) -> impl Iterator<Item = &'a ClientError> {
+        self.errors(view).filter(|error| !is_resolved(view, error))
     }
 
     /// Whether an error belongs in its row. Unrelated programs share a default client id, so the
     /// resource has to fit too.
     pub(super) fn has_error(self, view: &ClusterView, error: &ClientErrorKey) -> bool {
-        use ClientErrorResource::{Group, Topic, Transaction};
+        use ClientErrorResource::{Group, Topic};
 
         match (self, &error.resource) {
             (ClientItem::Load(client) | ClientItem::Member { client, .. }, _) => {
                 client.client_id() == error.client
             }
+            (ClientItem::Producer(producer), _) if !error.is_of_client(&producer.client_id) => {
+                false
+            }
+            (ClientItem::Producer(_), Group(_)) => false,
+            // Its topics are only those that have accepted a record.
             (ClientItem::Producer(producer), Topic(topic)) => {
-                error.is_of_client(&producer.client_id) && producer.topics.contains(topic)
+                producer.topics.contains(topic) || groups_with_error(view, error).next().is_none()
             }
-            (ClientItem::Producer(producer), Transaction(_)) => {
-                error.is_of_client(&producer.client_id)
-            }
+            (ClientItem::Producer(_), _) => true,
             (ClientItem::Group(group), Group(name)) => group.row.name == *name,
             (ClientItem::Group(group), Topic(topic)) => {
                 let mut members = view.client_activity.members.iter();
@@ -95,10 +111,47 @@ impl<'a> ClientItem<'a> {
                         error.is_of_client(&one.client_id) && one.group == group.row.name
                     })
             }
-            (ClientItem::Producer(_) | ClientItem::Group(_), _) => false,
+            (ClientItem::Group(_), _) => false,
             (ClientItem::Error(own), _) => own.key == *error,
         }
     }
+}
+
+fn groups_with_error<'a>(
+    view: &'a ClusterView,
+    error: &ClientErrorKey,
+) -> impl Iterator<Item = &'a GroupSummary> {
+    groups(view).iter().filter(move |group| ClientItem::Group(group).has_error(view, error))
+}
+
+/// The errors that the list shows, the worst first.
+pub(super) fn unresolved_errors(view: &ClusterView) -> impl Iterator<Item = &ClientError> {
+    view.health.client_errors.iter().filter(|error| !is_resolved(view, error))
+}
+
+/// Whether clients retry an error, it has ended, and its client works: that has transferred records
+/// of the topic since, is in its stable group, or writes again after an error of no topic.
+fn is_resolved(view: &ClusterView, error: &ClientError) -> bool {
+    let is_final = error.key.kind.meaning().severity == ClientErrorSeverity::Final;
+    if is_final || view.at_ms < error.last_ms + RETRY_MS {
+        return false;
+    }
+
+    let key = &error.key;
+    let is_member = |group: &GroupSummary| {
+        let mut members = view.client_activity.members.iter();
+        group.row.state == GroupState::Stable
+            && members.any(|one| key.is_of_client(&one.client_id) && one.group == group.row.name)
+    };
+    if error.has_recovered || groups_with_error(view, key).any(is_member) {
+        return true;
+    }
+
+    let loads = view.own_clients.iter().map(|load| (load.client_id(), load.acked_per_s));
+    let others = view.client_activity.producers.iter();
+    let others = others.map(|one| (Arc::clone(&one.client_id), one.records_per_s));
+    !matches!(key.resource, ClientErrorResource::Topic(_))
+        && loads.chain(others).any(|(id, rate)| key.is_of_client(&id) && !rate.is_zero())
 }
 
 pub(super) fn groups(view: &ClusterView) -> &[GroupSummary] {
@@ -144,7 +197,7 @@ pub(super) fn items<'a>(
     let others = members.into_iter();
     items.extend(others.map(|client| ClientItem::Member { client, is_below_group: false }));
 
-    for error in &view.health.client_errors {
+    for error in unresolved_errors(view) {
         if !items.iter().any(|item| item.has_error(view, &error.key)) {
             items.push(ClientItem::Error(error));
         }

@@ -2,16 +2,18 @@
 //! of the timeline.
 //!
 //! ```text
-//!  Producers and consumer groups ───────────────────────────────────────────── 4 of 7
-//!  demo            writes 3 topics                        200/s         ▇▇▇▇▇▇▇▄▇▇▇
-//!  checkout        ▲ NOT_ENOUGH_REPLICAS on invoices-0      0/s         ▇▇▇▇▇▇▇▁▁▁▁
+//!  Producers and consumer groups ──────────────────────────────────────────── +3 more
+//!  demo            writes 3 topics                        200/s         ▆▆▆▆▆▆▆▂▇▆▆
+//!  checkout        ▲ NOT_ENOUGH_REPLICAS on invoices-0      0/s         ▆▆▆▆▆▆▆▁▁▁▁
 //!  orders-app      reads 3 topics, 2 members             lag 92  ≤ 2 s  ▂▂▂▂▂▂▂▅▂▂▂
 //!    orders-app-1  7 partitions
 //! ```
-//! Invariant: a long text hides the oldest columns of the charts, and never moves the others.
+//! Invariant: the charts always have the whole axis. Where a row is too narrow, its description is
+//! shortened first, and then its name.
 //!
-//! Not here: which rows there are (`client_rows`).
+//! Not here: which rows there are (`client_rows`), and the scales of the charts (`chart_scale`).
 
+use super::chart_scale::ChartScale;
 use super::client_commands::is_client_suspended;
 use super::client_rows::{self, ClientItem};
 use super::lists::CLIENTS;
@@ -21,17 +23,19 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::list::{Cell, Column, Excerpt, GAP, List, ListFocus, NAME_CELLS_MIN};
 use crate::model::Model;
 use crate::numbers::{format_count, format_record_age, pluralize};
-use crate::pen::{Pen, longest_fitting, styled, to_single_line, truncate_end, width};
+use crate::pen::{
+    Pen, longest_fitting, styled, to_single_line, truncate_data, truncate_end, width,
+};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::mark::group_state_glyph;
 use crate::widgets::panel::Panel;
-use crate::widgets::sparkline::bar_glyph;
-use crate::widgets::timeline::{PLAYHEAD_CELLS, TimeAxis};
+use crate::widgets::timeline::TimeAxis;
 use kafkarium_view::{
     AttachedClusterDataKind, ChartSubject, ClientError, ClusterView, DiagnosisCause, GroupLagTrend,
     GroupState, GroupSummary, OwnClient,
 };
 use ratatui::layout::Rect;
+use ratatui::style::Style;
 use std::sync::Arc;
 
 const TITLE: &str = "Producers and consumer groups";
@@ -39,15 +43,72 @@ const TITLE: &str = "Producers and consumer groups";
 const COUNT_CELLS: u16 = 16;
 const MEMBER_INDENT: &str = "  ";
 
-/// The least widths of the columns.
-const DESCRIPTION_CELLS: u16 = 15;
+/// The least widths of the columns of values and of ages.
 const VALUE_CELLS: u16 = 9;
 const AGE_CELLS: u16 = 7;
-const CHART_CELLS: u16 = 8;
+/// The descriptions begin in one column, after the names that leave them this many cells.
+const DESCRIPTION_CELLS: u16 = 12;
+/// A shorter description would say nothing.
+const DESCRIPTION_CELLS_MIN: u16 = 5;
 
-/// The chart of a group that keeps up has room for this many times its usual lag. So the records
-/// between two commits are a low line, and do not look like a problem.
-const USUAL_LAG_FACTOR: u64 = 4;
+/// A row with the cells that decide the widths of the columns.
+struct ClientLine<'a> {
+    item: ClientItem<'a>,
+    name: Cell<'a>,
+    value: Cell<'a>,
+    age: Cell<'a>,
+}
+
+impl<'a> ClientLine<'a> {
+    fn new(view: &ClusterView, item: ClientItem<'a>) -> ClientLine<'a> {
+        ClientLine {
+            item,
+            name: name_cell(item),
+            value: value_cell(view, item),
+            age: age_cell(view, item),
+        }
+    }
+}
+
+/// The widths of the columns before the axis, in cells.
+#[derive(Clone, Copy)]
+struct TextWidths {
+    name: u16,
+    /// The names that the column of the descriptions follows.
+    short_name: u16,
+    /// From the first name to the end of the values.
+    up_to_values: u16,
+    /// 0 on a narrow terminal.
+    age: u16,
+}
+
+impl TextWidths {
+    fn new(view: &ClusterView, frame: ScreenLayout, lines: &[ClientLine<'_>]) -> TextWidths {
+        let value = lines.iter().map(|line| line.value.width()).fold(VALUE_CELLS, u16::max);
+        let age = match frame.width {
+            WidthBreakpoint::Narrow => 0,
+            _ => lines.iter().map(|line| line.age.width()).fold(AGE_CELLS, u16::max),
+        };
+
+        let before_axis = TimeAxis::new(frame.area, view).x - frame.area.x;
+        let up_to_values =
+            before_axis.saturating_sub(1 + GAP + if age > 0 { age + GAP } else { 0 });
+        let name_max = up_to_values.saturating_sub(GAP + value);
+        let short_name_max = name_max.saturating_sub(GAP + DESCRIPTION_CELLS);
+
+        // An error is worth more than the whole name of its client.
+        let hides_error = |line: &ClientLine<'_>| {
+            line.name.width() > short_name_max && line.item.unresolved_errors(view).next().is_some()
+        };
+        let limit = if lines.iter().any(hides_error) { short_name_max } else { name_max };
+
+        let names = || lines.iter().map(|line| line.name.width());
+        let name = names().fold(0, u16::max).min(limit).max(NAME_CELLS_MIN.min(name_max));
+        let short_names = names().filter(|cells| *cells <= short_name_max);
+        let short_name = short_names.fold(NAME_CELLS_MIN.min(short_name_max), u16::max);
+        TextWidths { name, short_name, up_to_values, age }
+    }
+}
 
 /// Draws the list with its title.
 pub(super) fn draw(
@@ -64,15 +125,33 @@ pub(super) fn draw(
     let items = client_rows::items(model, view, frame);
     let focused = model.cluster.focused_client_row();
     let selected = focused.and_then(|row| items.iter().position(|item| item.row() == *row));
-    let indexes = client_rows::choose_rows(&items, selected, usize::from(area.height - 1));
-    let rows = Vec::from_iter(indexes.iter().map(|index| items[*index]));
+    let lay_out = |room| {
+        let indexes = client_rows::choose_rows(&items, selected, room);
+        let lines = Vec::from_iter(indexes.iter().map(|at| ClientLine::new(view, items[*at])));
+        (indexes, TextWidths::new(view, frame, &lines), lines)
+    };
+    let room = usize::from(area.height - 1);
+    let (mut indexes, mut widths, mut lines) = lay_out(room);
+
+    // A selected name that is shortened stands whole below the rows, but not in place of its own
+    // row or that of the first group.
+    if let Some(selected) = selected
+        && let name_cells = name_cell(items[selected]).width()
+        && name_cells > widths.name
+    {
+        let name_rows = usize::from(name_cells.div_ceil(area.width.saturating_sub(2).max(1)));
+        let first_group = items.iter().position(|item| matches!(item, ClientItem::Group(_)));
+        let kept = 1 + usize::from(first_group.is_some_and(|index| index != selected));
+        (indexes, widths, lines) = lay_out(room.saturating_sub(name_rows).max(kept).min(room));
+    }
     let selected_row = indexes.iter().position(|index| Some(*index) == selected);
 
     // The errors without a row in view share one line: the last row if it has one of them, and
     // else the title.
-    let is_hidden = |error: &&ClientError| !rows.iter().any(|row| row.has_error(view, &error.key));
-    let hidden_errors = Vec::from_iter(view.health.client_errors.iter().filter(is_hidden));
-    let has_error_row = matches!(rows.last(), Some(ClientItem::Error(_)));
+    let is_hidden =
+        |error: &&ClientError| !lines.iter().any(|line| line.item.has_error(view, &error.key));
+    let hidden_errors = Vec::from_iter(client_rows::unresolved_errors(view).filter(is_hidden));
+    let has_error_row = matches!(lines.last().map(|line| line.item), Some(ClientItem::Error(_)));
     let title_errors = if has_error_row { &[] } else { &hidden_errors[..] };
     let panel = title(pen.theme, model, frame, title_errors);
 
@@ -88,7 +167,7 @@ pub(super) fn draw(
         omitted: omitted_groups + view.client_activity.omitted_producers,
         orders: focused.map(client_rows::orders).unwrap_or_default(),
     };
-    List::new(columns(view, frame, &rows, hidden_errors.len()), rows)
+    List::new(columns(view, frame, widths, hidden_errors.len()), lines)
         .excerpt(excerpt)
         .titled(panel)
         .if_empty(empty_text, ColorRole::Faint)
@@ -128,38 +207,30 @@ fn title<'a>(
     panel.with_note(format!("by {} {arrow}", order.heading))
 }
 
-/// The columns for these rows. The row of an error also counts the `hidden_errors`.
+/// The columns, which fill the width. The row of an error also counts the `hidden_errors`.
 fn columns<'a>(
     view: &'a ClusterView,
     frame: ScreenLayout,
-    rows: &[ClientItem<'a>],
+    widths: TextWidths,
     hidden_errors: usize,
-) -> Vec<Column<'a, ClientItem<'a>>> {
-    let axis = TimeAxis::new(frame.area, view);
-    let has_age = frame.width > WidthBreakpoint::Narrow;
-
-    // The description gets the cells that the other columns leave before the axis.
-    let name_cells = rows.iter().map(|row| width(indent(*row)).saturating_add(width(row.name())));
-    let name_cells = name_cells.fold(NAME_CELLS_MIN, u16::max);
-    let other_cells = 1 + 3 * GAP + VALUE_CELLS + if has_age { AGE_CELLS + GAP } else { 0 };
-    let text_cells = (axis.x - frame.area.x).saturating_sub(other_cells);
-    let cells = text_cells.saturating_sub(name_cells).max(DESCRIPTION_CELLS);
-
+) -> Vec<Column<'a, ClientLine<'a>>> {
+    // The descriptions are drawn into the cells that the names and the values leave.
+    let value_cells = widths.up_to_values.saturating_sub(widths.name + GAP);
     let mut columns = vec![
-        Column::name("", |item| name_cell(*item)),
-        Column::text("", cells, move |item| description_cell(view, *item, cells, hidden_errors)),
-        Column::number("", |item| value_cell(view, *item)).at_least(VALUE_CELLS),
+        Column::name("", |line: &ClientLine<'a>| line.name.clone()).at_least(widths.name),
+        Column::number("", |line: &ClientLine<'a>| line.value.clone()).at_least(value_cells),
     ];
-    if has_age {
-        columns.push(Column::number("", |item| age_cell(view, *item)).at_least(AGE_CELLS));
+    if widths.age > 0 {
+        let ages = Column::number("", |line: &ClientLine<'a>| line.age.clone());
+        columns.push(ages.at_least(widths.age));
     }
 
-    let shared_lag = highest_shared_lag(view, rows);
-
-    // The column only reserves the least width. A chart takes all cells up to the end of the axis.
-    let reserved = CHART_CELLS + PLAYHEAD_CELLS - 1;
-    columns.push(Column::picture("", (reserved, reserved), move |pen, item, area| {
-        draw_chart(pen, view, *item, axis, shared_lag, area);
+    let axis = TimeAxis::new(frame.area, view);
+    let cells = (frame.area.right() - 1).saturating_sub(axis.x);
+    columns.push(Column::picture("", (cells, cells), move |pen, line: &ClientLine<'a>, area| {
+        let texts = Rect { x: frame.area.x + 1, width: widths.up_to_values, ..area };
+        draw_description(pen, view, line, widths, hidden_errors, texts);
+        draw_chart(pen, view, line.item, axis, area.y);
     }));
     columns
 }
@@ -175,25 +246,60 @@ fn name_cell(item: ClientItem<'_>) -> Cell<'_> {
     }
 }
 
-/// The row's worst error, or else what it does. Only a problem takes more than `cells`.
-fn description_cell<'a>(
-    view: &'a ClusterView,
-    item: ClientItem<'a>,
-    cells: u16,
+/// Draws the row's worst error, or else what it does, between its name and its value in `row`.
+fn draw_description(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    line: &ClientLine<'_>,
+    widths: TextWidths,
     hidden_errors: usize,
-) -> Cell<'a> {
-    let mut errors = item.errors(view);
-    let text = match (item, errors.next()) {
-        (ClientItem::Error(error), _) => return error_cell(error, hidden_errors),
-        (_, Some(error)) => return error_cell(error, errors.count()),
-        (ClientItem::Group(group), None) => return describe_group(group, cells),
-        (ClientItem::Load(load), None) => describe_topics("writes", &load.topics, cells),
-        (ClientItem::Producer(one), None) => describe_topics("writes", &one.topics, cells),
-        (ClientItem::Member { client, is_below_group }, None) => {
+    row: Rect,
+) {
+    let after_name = row.x + line.name.width().min(widths.name) + GAP;
+    let column = after_name.max(row.x + widths.short_name + GAP);
+    let end = row.right().saturating_sub(line.value.width() + GAP);
+    let cells_max = end.saturating_sub(after_name);
+    if cells_max < DESCRIPTION_CELLS_MIN {
+        return;
+    }
+
+    let mut errors = line.item.unresolved_errors(view);
+    let (text, style) = if let Some(error) = errors.next() {
+        let is_error_row = matches!(line.item, ClientItem::Error(_));
+        let other_count = if is_error_row { hidden_errors } else { errors.count() };
+        (describe_error(error, other_count, cells_max), error_style(pen.theme, error))
+    } else {
+        // The text must not change with the digits of the value.
+        let steady_end = end.min(row.right().saturating_sub(VALUE_CELLS + GAP));
+        let (text, role) = describe_client(view, line.item, steady_end.saturating_sub(column));
+        (text, pen.theme.fg(role))
+    };
+
+    // A text that is too long for its column also takes the cells after a short name.
+    let start = end.saturating_sub(width(&text)).clamp(after_name, column);
+    pen.draw_text(start, row.y, end - start, &text, style);
+}
+
+/// What a client does, in `cells` cells if that is possible.
+fn describe_client(view: &ClusterView, item: ClientItem<'_>, cells: u16) -> (String, ColorRole) {
+    let text = match item {
+        ClientItem::Group(group) => return describe_group(group, cells),
+        ClientItem::Load(load) => describe_topics("writes", &load.topics, cells),
+        ClientItem::Producer(producer) => describe_topics("writes", &producer.topics, cells),
+        ClientItem::Member { client, is_below_group } => {
             describe_member(view, client, is_below_group)
         }
+        ClientItem::Error(_) => String::new(),
     };
-    Cell::new(text, ColorRole::Dim)
+    (text, ColorRole::Dim)
+}
+
+/// An error in at most `cells` cells. Its name is the last part to be shortened.
+fn describe_error(error: &ClientError, other_count: usize, cells: u16) -> String {
+    let whole = format!("{} {}", glyphs::ATTENTION, error_text(error, other_count));
+    let name = format!("{} {}", glyphs::ATTENTION, error.key.kind.name());
+    let counted = if other_count == 0 { name.clone() } else { format!("{name}, +{other_count}") };
+    truncate_data(longest_fitting(&[&whole, &counted, &name], cells), cells).into_owned()
 }
 
 /// The rate of a producer, the lag of a group, or how often an error has occurred.
@@ -229,26 +335,8 @@ fn age_cell<'a>(view: &ClusterView, item: ClientItem<'_>) -> Cell<'a> {
     Cell::new(text, ColorRole::Dim)
 }
 
-/// The top of the scale that the groups which do not keep up share, so that a higher bar is worse.
-fn highest_shared_lag(view: &ClusterView, rows: &[ClientItem<'_>]) -> u64 {
-    let charts = rows.iter().filter_map(|row| match row {
-        ClientItem::Group(group) if group.trend < GroupLagTrend::KeepsUp => {
-            view.client_activity.charts.get(&ChartSubject::Lag(Arc::clone(&group.row.name)))
-        }
-        _ => None,
-    });
-    charts.flatten().flatten().copied().max().unwrap_or(0)
-}
-
-/// Draws the columns of a row's chart from the start of `area` to the end of the axis.
-fn draw_chart(
-    pen: &mut Pen<'_>,
-    view: &ClusterView,
-    item: ClientItem<'_>,
-    axis: TimeAxis,
-    shared_lag: u64,
-    area: Rect,
-) {
+/// Draws the chart of a row on the axis.
+fn draw_chart(pen: &mut Pen<'_>, view: &ClusterView, item: ClientItem<'_>, axis: TimeAxis, y: u16) {
     let (subject, role) = match item {
         ClientItem::Load(load) => (ChartSubject::Rate(load.client_id()), ColorRole::SyncLow),
         ClientItem::Producer(producer) => {
@@ -262,23 +350,17 @@ fn draw_chart(
     };
     let Some(chart) = view.client_activity.charts.get(&subject) else { return };
 
-    let mut values = Vec::from_iter(chart.iter().flatten().copied());
-    values.sort_unstable();
-    let Some(&highest) = values.last() else { return };
-    let top = match item {
-        ClientItem::Group(group) if group.trend >= GroupLagTrend::KeepsUp => {
-            highest.max(values[values.len() / 2].saturating_mul(USUAL_LAG_FACTOR))
-        }
-        ClientItem::Group(_) => shared_lag,
-        _ => highest,
+    let scale = match item {
+        ClientItem::Group(group) => ChartScale::of_lag(chart, group.trend),
+        _ => ChartScale::of_rate(chart, axis.columns()),
     };
 
     // In a view of the past, the columns after the playhead have not happened yet.
     let playhead = axis.playhead_column(view);
-    for (x, value) in (area.x.max(axis.x)..axis.end).rev().zip(chart.iter().rev()) {
+    for (x, value) in (axis.x..axis.end).rev().zip(chart.iter().rev()) {
         if let Some(value) = value {
             let style = pen.theme.fg(if x > playhead { ColorRole::Line } else { role });
-            pen.draw_repeated_glyph(x, area.y, 1, bar_glyph(*value, top.max(1)), style);
+            pen.draw_repeated_glyph(x, y, 1, scale.bar(*value), style);
         }
     }
 }
@@ -299,18 +381,19 @@ fn describe_member(view: &ClusterView, client: &OwnClient, is_below_group: bool)
     match members.find(|one| one.client_id == client.name && *one.group == *group) {
         Some(member) => pluralize(member.partitions as u64, "partition"),
         None if is_below_group => "no assignment".to_owned(),
-        None => format!("in group {group}"),
+        None => format!("in group {}", to_single_line(group)),
     }
 }
 
 /// The trend of a group's lag or its members, and its topics and state as far as they fit.
-fn describe_group<'a>(group: &GroupSummary, cells: u16) -> Cell<'a> {
+fn describe_group(group: &GroupSummary, cells: u16) -> (String, ColorRole) {
     let (trend, role) = describe_trend(group);
     let trend = match group.cause {
         _ if group.row.state == GroupState::NoCoordinator => trend.to_owned(),
         None => trend.to_owned(),
         // Nothing is written to a partition without a leader.
         Some(cause @ DiagnosisCause::NoLeader) => cause.label().to_owned(),
+        Some(DiagnosisCause::Rebalances) => format!("{trend} during rebalances"),
         Some(cause) => format!("{trend}: {}", cause.label()),
     };
     let members = match group.row.members.current() {
@@ -331,7 +414,7 @@ fn describe_group<'a>(group: &GroupSummary, cells: u16) -> Cell<'a> {
     let topics = describe_topics("reads", &group.topics, cells.saturating_sub(width(&short) + 2));
     let topics = if group.topics.is_empty() { String::new() } else { format!("{topics}, ") };
     let texts = [&format!("{topics}{long}"), &format!("{topics}{short}"), &long, &short];
-    Cell::new(longest_fitting(&texts.map(String::as_str), cells).to_owned(), role)
+    (longest_fitting(&texts.map(String::as_str), cells).to_owned(), role)
 }
 
 /// A text in the colour of the group's problem.
@@ -371,14 +454,13 @@ fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
     }
 }
 
-fn error_cell<'a>(error: &ClientError, other_count: usize) -> Cell<'a> {
-    let text = format!("{} {}", glyphs::ATTENTION, error_text(error, other_count));
-    Cell::new(text, error_role(error)).bold_if(!error.has_recovered)
+fn error_style(theme: &Theme, error: &ClientError) -> Style {
+    if error.has_recovered { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Dead) }
 }
 
 /// `NOT_ENOUGH_REPLICAS on orders-1, +2 more`
 fn error_text(error: &ClientError, other_count: usize) -> String {
-    let text = format!("{} on {}", error.key.kind.name(), error.location());
+    let text = format!("{} on {}", error.key.kind.name(), to_single_line(&error.location()));
     if other_count == 0 { text } else { format!("{text}, +{other_count} more") }
 }
 

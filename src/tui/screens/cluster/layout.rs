@@ -11,6 +11,7 @@ use crate::layout::ScreenLayout;
 use crate::list::{NameWidths, visible_rows};
 use crate::model::Model;
 use crate::pen::width;
+use crate::scene::Scene;
 use kafkarium_view::{BrokerCard, BrokerId, BrokerState, ClusterView, PartitionRow};
 use ratatui::layout::Constraint::{Fill, Length};
 use ratatui::layout::{Layout, Rect};
@@ -209,15 +210,18 @@ pub(super) struct ClusterLayout {
     /// The rows that no other part needs, if they are enough for the scene of the selected topic
     /// and its title.
     pub scene: Rect,
-    /// The last free rows. The legend uses as many of them as it needs.
+    /// The rows above the clients. The legend uses as many of them as it needs.
     pub legend: Rect,
+    /// The last rows of the body that no part needs, which the timeline gets.
+    pub spare_rows: u16,
     pub widths: ColumnWidths,
     pub columns: Vec<BrokerColumn>,
 }
 
 impl ClusterLayout {
     /// Divides the body of a frame from top to bottom. The clients reserve a few rows first, the
-    /// table gets the others, and what it leaves goes to the clients, the scene and the legend.
+    /// table gets the others, and what it leaves goes to the clients, the scene, the legend and the
+    /// timeline.
     pub(super) fn new(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterLayout {
         let body = frame.body;
         let is_dense = model.cluster.dense;
@@ -285,28 +289,37 @@ impl ClusterLayout {
             _ => 0,
         };
 
-        // Their charts stand directly above the timeline, which the picture of a lesson lacks.
-        let (clients, free) = if frame.is_lesson_view {
-            let [_, clients, free] =
-                below_table.layout(&Layout::vertical([Length(gap), Length(list_rows), Fill(1)]));
-            (clients, free)
+        // The other rows go to the first row of the legend, the scene, the rest of the legend, and
+        // a blank row below the table, in this order.
+        let free_rows = below_table.height - list_rows;
+        let scene_rows_min = if has_scene { title_and_brokers } else { 0 };
+        let legend_rows = legend_rows_max.min(free_rows - scene_rows_min);
+        let needs_gap = has_scene || legend_rows < gap;
+        let blank_rows = u16::from(needs_gap && free_rows > scene_rows_min + legend_rows);
+        let rest = free_rows - legend_rows - blank_rows;
+        let scene_rows = if has_scene {
+            let picture = Rect { width: body.width.saturating_sub(2), height: rest - 1, ..body };
+            1 + Scene::height_without_text(view, picture)
         } else {
-            let [free, clients] =
-                below_table.layout(&Layout::vertical([Fill(1), Length(list_rows)]));
-            (clients, free)
+            0
         };
 
-        // The free rows go to the first row of the legend, the scene, the rest of the legend, and a
-        // blank row above the scene, in this order.
-        let free_rows = free.height;
-        let spare_rows = if has_scene { free_rows - title_and_brokers } else { free_rows };
-        let legend_rows = legend_rows_max.min(spare_rows);
-        let [_, scene, legend] = free.layout(&Layout::vertical([
-            Length((spare_rows > legend_rows).into()),
-            Fill(1),
-            Length(legend_rows),
-        ]));
-        let scene = if has_scene { scene } else { Rect { height: 0, ..scene } };
+        // The charts of the clients stand directly above the timeline, which the picture of a
+        // lesson lacks.
+        let (scene, legend, clients) = if frame.is_lesson_view {
+            let [_, clients, _, legend] = below_table.layout(&Layout::vertical([
+                Length(gap),
+                Length(list_rows),
+                Fill(1),
+                Length(legend_rows_max.min(free_rows.saturating_sub(gap))),
+            ]));
+            (Rect { height: 0, ..legend }, legend, clients)
+        } else {
+            let scene = Rect { y: below_table.y + blank_rows, height: scene_rows, ..below_table };
+            let legend = Rect { y: scene.bottom(), height: legend_rows, ..below_table };
+            (scene, legend, Rect { y: legend.bottom(), height: list_rows, ..below_table })
+        };
+        let spare_rows = if frame.is_lesson_view { 0 } else { rest - scene_rows };
 
         // The most important brokers get the columns, in the order of the view.
         shown.truncate(widths.broker_count.into());
@@ -331,6 +344,7 @@ impl ClusterLayout {
             clients,
             scene,
             legend,
+            spare_rows,
             widths,
             columns,
         }
@@ -389,6 +403,12 @@ fn brokers_by_importance(model: &Model, view: &ClusterView) -> Vec<usize> {
 
 pub(super) fn current_layout(model: &Model) -> Option<ClusterLayout> {
     Some(ClusterLayout::new(model, &model.view, model.displayed_layout()?))
+}
+
+/// The last rows of a frame's body that the Cluster screen leaves to the timeline.
+pub(crate) fn spare_rows(model: &Model, view: &ClusterView, frame: ScreenLayout) -> u16 {
+    let shows_table = model.cluster.broker_page.is_none() && !model.cluster.shows_scene;
+    if shows_table { ClusterLayout::new(model, view, frame).spare_rows } else { 0 }
 }
 
 /// How many rows topics and partitions can have.

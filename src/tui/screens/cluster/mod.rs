@@ -1,6 +1,7 @@
 //! The Cluster screen: brokers, topics, replica lag, producers and groups, and a first page
 //! for an empty cluster.
 
+mod chart_scale;
 pub(crate) mod client_commands;
 mod client_rows;
 mod clients;
@@ -19,7 +20,7 @@ mod update;
 mod view;
 mod welcome;
 
-pub(crate) use layout::table_capacity;
+pub(crate) use layout::{spare_rows, table_capacity};
 pub use state::ClusterPane;
 pub(crate) use state::{ClusterScreen, WINDOW_MS};
 

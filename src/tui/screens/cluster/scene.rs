@@ -79,7 +79,11 @@ pub(super) fn add_to_request(model: &Model, request: &mut ViewRequest) {
     }
 
     let Some(frame) = model.displayed_layout() else { return };
-    request.group_summaries = Some(frame.body.height.into());
+
+    // The groups reach at least one page beyond the selected row.
+    let page = usize::from(frame.body.height.max(1));
+    let selected = model.cluster.focused_client_row().map_or(0, |_| model.cluster.client_index);
+    request.group_summaries = Some(selected.next_multiple_of(page) + page);
     request.client_activity = Some(TimeAxis::new(frame.area, &model.view).width().into());
     if let Some(order) = &model.cluster.groups.order {
         request.group_summary_order = super::client_rows::host_order(order);

@@ -70,7 +70,7 @@ pub(crate) fn topic_of_client_row(model: &Model) -> Option<Arc<str>> {
     listed_groups(&model.view).iter().find(|one| one.row.name == *group)?.topics.first().cloned()
 }
 
-/// What `w` explains for the highlighted client or group: the errors, if its row shows one.
+/// What `w` explains for the highlighted client or group: the errors, if it has had one lately.
 pub(crate) fn client_subject(model: &Model) -> Option<ExplanationSubject> {
     let row = model.cluster.focused_client_row()?;
     let items = client_rows::items(model, &model.view, model.displayed_layout()?);
