@@ -224,3 +224,19 @@ fn a_stopped_member_of_a_share_group_takes_no_later_records() {
     shell.0.ctl("wait members crew = 0 --within 60s");
     assert_eq!(shell.run(SHARE_READ, "").stdout.lines().count(), 3);
 }
+
+#[test]
+fn a_read_warns_of_aborted_records_and_not_of_their_marker() {
+    let shell = Shell::new();
+    let warns = || shell.run("consume t", "").stderr.contains("aborted or open transactions");
+    shell.0.ctl("produce t --value refund --open-transaction payer");
+    assert!(warns(), "the transaction is open");
+
+    shell.0.ctl("transaction abort payer");
+    shell.0.ctl("wait high-watermark t-0 = 2 --within 60s");
+    shell.run("produce t --value payment", "");
+    assert!(warns(), "the transaction is aborted");
+
+    shell.0.ctl("topic delete-records t-0 --before 1");
+    assert!(!warns(), "only its marker is left");
+}
