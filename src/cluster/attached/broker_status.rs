@@ -42,6 +42,22 @@ impl ClusterPoller {
             && self.unresponsive.keys().any(|id| self.contact_with(*id) == BrokerContact::Silent)
     }
 
+    /// Whether a broker has just closed its port after it has left all its ISRs, as in a controlled
+    /// shutdown. If it was the active controller, it stays listed until its successor fences it.
+    fn has_shut_down(&self, id: BrokerId) -> bool {
+        let refused_since_ms = self.unresponsive.get(&id).and_then(|one| one.refused_since_ms);
+        let is_recent =
+            refused_since_ms.is_some_and(|since_ms| self.now_ms < since_ms + FENCING_MS);
+        if !is_recent || self.failure_check(id).is_some() {
+            return false;
+        }
+
+        // A partition without a leader can keep its last replica in the ISR.
+        let states = || self.remote.image.partitions().map(|(.., state)| state);
+        states().all(|state| state.leader.is_none() || !state.isr.contains(&id))
+            && states().any(|state| state.replicas.contains(&id))
+    }
+
     /// `is_confirmed`: the metadata is current, and the controller is not known to be missing.
     pub(super) fn listing_of(&self, id: BrokerId, is_confirmed: bool) -> BrokerListing {
         let remote = &self.remote;
@@ -52,7 +68,7 @@ impl ClusterPoller {
                 && remote.image.partitions().all(|(.., state)| state.leader != Some(id))
         };
 
-        if !remote.is_listed(id) || (is_confirmed && is_replaced()) {
+        if !remote.is_listed(id) || (is_confirmed && is_replaced()) || self.has_shut_down(id) {
             BrokerListing::Omitted
         } else if is_confirmed && self.unchecked_refusal_ms(id) < Some(FENCING_MS) {
             BrokerListing::Listed

@@ -7,7 +7,7 @@
 //!
 //! Not here: the resulting view (`observation`).
 
-use super::poller::{ClusterPoller, INITIAL_POLL_BROKERS_MAX};
+use super::poller::{ClusterPoller, FailureCheck, INITIAL_POLL_BROKERS_MAX};
 use super::remote_state::{BROKER_EPOCH, PolledClusterState};
 use crate::remote_state::{ABSENT_MS, PolledQuorum};
 use kafkarium_base::time::Instant;
@@ -35,6 +35,9 @@ const NO_PORT: u16 = 0;
 /// A new leader proves for this long that there is a controller, also if DescribeQuorum fails, in
 /// milliseconds.
 const ELECTION_EVIDENCE_MS: u64 = 5_000;
+/// Two responses with metadata that are at most this far apart, in milliseconds, leave too little
+/// time for a whole ISR to fail, an unclean election, and the return of a member to the ISR.
+const CLOSE_RESPONSES_MS: u64 = 5_000;
 
 /// Turns the poller's responses into snapshots and events for the observer, and remembers what it
 /// has reported.
@@ -68,15 +71,24 @@ pub(super) struct PolledClusterEventEmitter {
 }
 
 /// Why a new leader was elected, derived from the previous state of the partition.
+/// `is_recent`: that state is at most [`CLOSE_RESPONSES_MS`] old.
 fn election_reason(
     before: &PartitionState,
     after: &PartitionState,
+    is_recent: bool,
     is_silent: impl Fn(BrokerId) -> bool,
 ) -> PartitionElectionReason {
     let Some(leader) = after.leader else { return PartitionElectionReason::NoneEligible };
     let had_live_leader = before.leader.is_some_and(|old| !is_silent(old) && old != leader);
+    let is_old_leader_removed = before.leader.is_some_and(|old| !after.replicas.contains(&old));
 
-    if before.isr.contains(&leader) {
+    // An unclean election leaves its winner alone in the ISR. So if a follower has stayed in it,
+    // the new leader has joined first, as when a broker returns just before the next one stops.
+    let has_stayed =
+        |broker: &BrokerId| Some(*broker) != before.leader && after.isr.contains(broker);
+    let has_joined_isr = is_recent && before.leader.is_some() && before.isr.iter().any(has_stayed);
+
+    if before.isr.contains(&leader) || has_joined_isr {
         if had_live_leader && after.preferred_leader() == Some(leader) {
             PartitionElectionReason::Preferred
         } else {
@@ -87,7 +99,8 @@ fn election_reason(
     } else if before.leader.is_none() && before.isr.is_empty() {
         // It may have been the last replica in sync, and have come back since.
         PartitionElectionReason::LastKnownLeader
-    } else if !before.replicas.contains(&leader) {
+    } else if !before.replicas.contains(&leader) || is_old_leader_removed {
+        // A new replica joins the ISR in the change that completes its move (KAFKA-19212).
         PartitionElectionReason::Reassignment
     } else {
         PartitionElectionReason::Unclean
@@ -111,6 +124,12 @@ fn polled_controller_state(remote: &PolledClusterState, id: BrokerId) -> Option<
 
 /// The state of a broker by the results of requests; `None`: they do not show it yet.
 fn polled_broker_state(poller: &ClusterPoller, id: BrokerId) -> Option<BrokerState> {
+    match poller.failure_check(id) {
+        Some(FailureCheck::AwaitsStart { .. }) => return Some(BrokerState::Starting),
+        Some(FailureCheck::AwaitsMetadata | FailureCheck::AwaitsProbe { .. }) => return None,
+        None => {}
+    }
+
     let remote = &poller.remote;
     if let Some(failure) = poller.unresponsive.get(&id) {
         let message = &failure.error.message;
@@ -170,6 +189,7 @@ impl PolledClusterEventEmitter {
         let clock = ViewTimeMode::Live { speed_permille: 1_000 };
         observer.set_real_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
+        let reported_count = self.states.len();
         self.report_liveness(poller, observer);
 
         observer.set_unlimited_min_isr(poller.remote.has_unlimited_min_isr());
@@ -188,7 +208,7 @@ impl PolledClusterEventEmitter {
 
         observer.refresh_detail_range();
         let mut updated = std::mem::take(&mut poller.remote.updated_brokers);
-        if has_changed {
+        if has_changed || self.states.len() > reported_count {
             // Includes brokers that were not asked yet: a broker without a snapshot counts as
             // starting.
             updated.extend(self.states.keys());
@@ -386,7 +406,12 @@ impl PolledClusterEventEmitter {
             Some(known) if !polled.is_responsive() => known.clone(),
             _ => polled,
         };
-        let Some(before) = before else { return Some(state) };
+        let Some(before) = before else {
+            // Until a broker runs, the console shows that it connects.
+            let is_early = state == BrokerState::Running
+                && poller.remote.awaits_first_reassignments(poller.now_ms);
+            return (!is_early).then_some(state);
+        };
 
         // A broker with another error is in the same outage. A controller changes its reason when
         // the quorum returns.
@@ -508,7 +533,8 @@ impl PolledClusterEventEmitter {
         if metadata_ms.is_some() && !is_correction {
             let earliest_ms = complete_until_ms.unwrap_or(0);
             observer.set_earliest_event_time((earliest_ms < now_ms).then_some(earliest_ms));
-            self.report_metadata_changes(&before, poller, observer);
+            let is_recent = metadata_ms.is_some_and(|at_ms| now_ms <= at_ms + CLOSE_RESPONSES_MS);
+            self.report_metadata_changes(&before, is_recent, poller, observer);
             observer.set_earliest_event_time(None);
         }
 
@@ -516,10 +542,12 @@ impl PolledClusterEventEmitter {
         true
     }
 
-    /// Reports how topics, brokers and partitions differ from the metadata `before`.
+    /// Reports how topics, brokers and partitions differ from the metadata `before`. `is_recent`:
+    /// it is at most [`CLOSE_RESPONSES_MS`] old.
     fn report_metadata_changes(
         &mut self,
         before: &MetadataImage,
+        is_recent: bool,
         poller: &ClusterPoller,
         observer: &mut Observer,
     ) {
@@ -554,7 +582,7 @@ impl PolledClusterEventEmitter {
 
         // New leaders are reported before replicas out of sync.
         for (id, old, new) in &changed {
-            self.report_leader_change(*id, old, new, poller, observer);
+            self.report_leader_change(*id, old, new, is_recent, poller, observer);
         }
         for (id, old, new) in &changed {
             self.report_replica_changes(*id, old, new, observer);
@@ -593,6 +621,7 @@ impl PolledClusterEventEmitter {
         partition: PartitionId,
         old: &PartitionState,
         new: &PartitionState,
+        is_recent: bool,
         poller: &ClusterPoller,
         observer: &mut Observer,
     ) {
@@ -600,8 +629,10 @@ impl PolledClusterEventEmitter {
             self.unresponsive_events.contains_key(&broker)
                 || poller.unresponsive.contains_key(&broker)
         };
-        if (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch) {
-            let reason = election_reason(old, new, is_silent);
+
+        // The epoch also rises without an election, as when a replica is removed.
+        if old.leader != new.leader {
+            let reason = election_reason(old, new, is_recent, is_silent);
             let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event_id(leader));
             let leader = new.leader;
             let leader_epoch = new.leader_epoch;

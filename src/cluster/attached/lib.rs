@@ -51,6 +51,8 @@ mod remote_state;
 mod replacement;
 mod requests;
 mod restart;
+#[cfg(test)]
+mod routine_tests;
 mod side_effects;
 mod status;
 #[cfg(test)]

@@ -361,7 +361,9 @@ impl AttachedObserverState {
         coverage.has_compared_brokers = poller.has_compared_brokers();
 
         // Only a controller lists reassignments.
-        let knows_reassignments = remote.reassignment_count.is_some()
+        let has_list =
+            remote.reassignment_count.is_some() && remote.first_reassignment_check_ms().is_none();
+        let knows_reassignments = has_list
             || remote.lacks_controller()
             || is_unavailable(AttachedClusterDataKind::Reassignments);
         coverage.is_complete = remote.metadata_ms.is_some()
@@ -902,6 +904,7 @@ mod tests {
             since_ms: 0,
             last_response_ms: None,
             refused_since_ms: None,
+            check: None,
         };
         poller.unresponsive.insert(BrokerId(1), failure);
         assert_eq!(unresponsive_brokers(&poller, "")[0].0, "[::1]:9092");

@@ -48,35 +48,39 @@ enum Product {
 
 /// A cluster with a topic. By default it has one partition per broker, with a replica on the next
 /// broker.
-struct FakeCluster {
+pub(super) struct FakeCluster {
     brokers: i32,
     partitions: i32,
-    down: BTreeSet<i32>,
+    pub(super) down: BTreeSet<i32>,
     /// Whether the metadata omits brokers that are down, and names other leaders.
-    has_failed_over: bool,
+    pub(super) has_failed_over: bool,
     product: Product,
     ends: BTreeMap<i32, i64>,
     /// The first offset of every log.
     start: i64,
     /// The leader of the quorum, if it can be requested.
-    controller: Option<i32>,
+    pub(super) controller: Option<i32>,
     /// The controller that the metadata names, as with ZooKeeper.
     named_controller: i32,
-    refused: BTreeMap<ApiKey, ErrorCode>,
+    pub(super) refused: BTreeMap<ApiKey, ErrorCode>,
     /// Whether it answers DescribeConfigs.
     has_settings: bool,
     /// The partition and committed offset of each group. Its place in the order of names selects
     /// its coordinator.
     groups: BTreeMap<String, (i32, i64)>,
+    /// Replaces the metadata of partition 0.
+    pub(super) first_partition: Option<MetadataResponsePartition>,
+    /// The response to ListPartitionReassignments, if it serves that.
+    pub(super) reassignments: Option<m::ListPartitionReassignmentsResponse>,
     requests: Vec<(u64, ApiKey)>,
 }
 
 impl FakeCluster {
-    fn new(brokers: i32) -> FakeCluster {
+    pub(super) fn new(brokers: i32) -> FakeCluster {
         FakeCluster::with_partitions(brokers, brokers)
     }
 
-    fn with_partitions(brokers: i32, partitions: i32) -> FakeCluster {
+    pub(super) fn with_partitions(brokers: i32, partitions: i32) -> FakeCluster {
         let down = BTreeSet::new();
         let refused = BTreeMap::new();
         let ends = (0..partitions).map(|partition| (partition, 100)).collect();
@@ -95,6 +99,8 @@ impl FakeCluster {
             refused,
             has_settings: false,
             groups,
+            first_partition: None,
+            reassignments: None,
             requests,
         }
     }
@@ -146,6 +152,10 @@ impl FakeCluster {
     }
 
     fn partition(&self, partition: i32) -> MetadataResponsePartition {
+        if let (0, Some(reported)) = (partition, &self.first_partition) {
+            return reported.clone();
+        }
+
         let replicas = self.replicas(partition);
         let is_lost = self.has_failed_over && self.down.contains(&replicas[0]);
         let isr: Vec<i32> = replicas
@@ -248,6 +258,10 @@ impl FakeCluster {
             Request::DescribeQuorum(_) if self.controller.is_some() => {
                 self.quorum(self.controller.unwrap_or(-1))
             }
+            Request::ListPartitionReassignments(_) if self.reassignments.is_some() => {
+                let listed = self.reassignments.clone().unwrap_or_default();
+                Response::ListPartitionReassignments(listed.with_error_code(refused))
+            }
             Request::DescribeConfigs(_) if self.has_settings => {
                 Response::DescribeConfigs(Default::default())
             }
@@ -266,12 +280,12 @@ impl FakeCluster {
 }
 
 /// An observer of the cluster.
-struct PollerHarness {
-    poller: ClusterPoller,
+pub(super) struct PollerHarness {
+    pub(super) poller: ClusterPoller,
     feed: PolledClusterEventEmitter,
-    observer: Observer,
+    pub(super) observer: Observer,
     now_ms: u64,
-    cluster: FakeCluster,
+    pub(super) cluster: FakeCluster,
     /// The groups in view.
     groups: Option<Vec<Arc<str>>>,
     /// What is waited for.
@@ -279,7 +293,7 @@ struct PollerHarness {
 }
 
 impl PollerHarness {
-    fn new(cluster: FakeCluster, budget: u32) -> PollerHarness {
+    pub(super) fn new(cluster: FakeCluster, budget: u32) -> PollerHarness {
         let setup = ObservedClusterInfo {
             name: "prod".to_owned(),
             bootstrap_servers: "kafka:9001".to_owned(),
@@ -303,7 +317,7 @@ impl PollerHarness {
     }
 
     /// Lets time pass, in steps of 50 ms. Every request is answered at once.
-    fn advance(&mut self, ms: u64) {
+    pub(super) fn advance(&mut self, ms: u64) {
         let until_ms = self.now_ms + ms;
         while self.now_ms < until_ms {
             for call in self.poller.poll(self.now_ms).requests {
@@ -334,7 +348,7 @@ impl PollerHarness {
         }
     }
 
-    fn view(&mut self, explain: Option<ExplanationSubject>) -> ClusterView {
+    pub(super) fn view(&mut self, explain: Option<ExplanationSubject>) -> ClusterView {
         self.observer.view(&ViewRequest { explain, ..ViewRequest::default() })
     }
 }

@@ -4,9 +4,11 @@
 //! Invariant: a broker that holds a forwarded request is not silent. That request only says
 //! something about the controller.
 
+use super::super::remote_state::METADATA_DELAY_MS;
 use super::poll_kind::PollKind;
 use super::{BrokerPollFailure, ClusterPoller, InFlightClusterPoll};
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::address::BrokerAddress;
 use kafkarium_protocol::ids::BrokerId;
 
@@ -20,7 +22,62 @@ pub(super) const INITIAL_RESPONSE_TIME_MS: u64 = TIMEOUT_MS_MAX / TIMEOUT_FACTOR
 /// The least timeout of a request that is likely to get no response, in milliseconds.
 const SHORT_TIMEOUT_MS_MIN: u64 = 3_000;
 
+/// A broker that does not answer and that the metadata lists seems to be out of this machine's
+/// reach. It also seems so in every restart, if one of the two observations is from before the
+/// broker has stopped or returned. So a failure, the metadata and another failure have to follow
+/// each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FailureCheck {
+    /// The metadata is older than the failure.
+    AwaitsMetadata,
+    /// The metadata has still listed the broker at this time, in milliseconds.
+    AwaitsProbe { listed_ms: u64 },
+    /// The broker has refused connections, and the metadata lists it again since this time, in
+    /// milliseconds. Kafka opens its port shortly after the controller has unfenced it.
+    AwaitsStart { listed_ms: u64 },
+}
+
+impl FailureCheck {
+    /// Whether the failure of a request that was sent at `sent_ms` ends it.
+    fn ends_with_failure(self, sent_ms: u64) -> bool {
+        match self {
+            FailureCheck::AwaitsMetadata => false,
+            FailureCheck::AwaitsProbe { listed_ms } => sent_ms >= listed_ms,
+            FailureCheck::AwaitsStart { listed_ms } => sent_ms >= listed_ms + METADATA_DELAY_MS,
+        }
+    }
+}
+
 impl ClusterPoller {
+    /// The check that a broker's failure waits for. It delays the report of an outage by
+    /// [`METADATA_DELAY_MS`] at most.
+    pub(crate) fn failure_check(&self, broker: BrokerId) -> Option<FailureCheck> {
+        let failure = self.unresponsive.get(&broker)?;
+        let check = failure.check?;
+        let is_recent = self.now_ms < failure.since_ms + METADATA_DELAY_MS;
+        (is_recent || matches!(check, FailureCheck::AwaitsStart { .. })).then_some(check)
+    }
+
+    /// Compares the brokers that do not answer with new metadata, and probes those again that it
+    /// lists for the first time since their failure.
+    pub(super) fn check_failed_brokers(&mut self, now_ms: u64, before: &MetadataImage) {
+        for (broker, failure) in &mut self.unresponsive {
+            let was_listed = before.brokers.get(broker).is_some_and(|known| !known.fenced);
+            if !self.remote.is_listed(*broker) {
+                failure.check = None;
+            } else if !was_listed {
+                if failure.refused_since_ms.is_some() {
+                    failure.refused_since_ms = Some(now_ms);
+                    failure.check = Some(FailureCheck::AwaitsStart { listed_ms: now_ms });
+                }
+                self.last_sent_ms.remove(&PollKind::Probe(*broker));
+            } else if failure.check == Some(FailureCheck::AwaitsMetadata) {
+                failure.check = Some(FailureCheck::AwaitsProbe { listed_ms: now_ms });
+                self.last_sent_ms.remove(&PollKind::Probe(*broker));
+            }
+        }
+    }
+
     /// The brokers whose last request has succeeded.
     pub(super) fn healthy_brokers(&self) -> Vec<BrokerId> {
         self.responding.keys().copied().filter(|broker| !self.suspect.contains(broker)).collect()
@@ -152,6 +209,7 @@ impl ClusterPoller {
             failure.refused_since_ms =
                 is_refusal.then(|| failure.refused_since_ms.unwrap_or(now_ms));
             failure.error = error;
+            failure.check.take_if(|check| check.ends_with_failure(pending.at_ms));
             return;
         }
 
@@ -173,8 +231,20 @@ impl ClusterPoller {
         self.suspect.remove(&broker);
         let last_response_ms = self.responding.remove(&broker);
         let refused_since_ms = is_refusal.then_some(now_ms);
-        let failure =
-            BrokerPollFailure { error, since_ms: now_ms, last_response_ms, refused_since_ms };
+
+        // During a timeout, the other brokers have returned new metadata.
+        let may_have_stopped = last_response_ms.is_some()
+            && now_ms < pending.at_ms + pending.timeout_ms
+            && self.remote.is_listed(broker)
+            && !self.healthy_brokers().is_empty();
+        let check = may_have_stopped.then_some(FailureCheck::AwaitsMetadata);
+        let failure = BrokerPollFailure {
+            error,
+            since_ms: now_ms,
+            last_response_ms,
+            refused_since_ms,
+            check,
+        };
         self.unresponsive.insert(broker, failure);
 
         // It is the broker that does not answer them, and not ZooKeeper.

@@ -7,7 +7,7 @@
 //!
 //! Invariant: the choice depends on the responses, and not on the order of the bootstrap servers.
 
-use super::super::remote_state::MetadataComparison;
+use super::super::remote_state::{METADATA_DELAY_MS, MetadataComparison};
 use kafkarium_protocol::ids::BrokerId;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const QUORUM_BROKERS_MAX: usize = 9;
 /// There is no controller only after at least this many requests have failed.
 const QUORUM_FAILURES_MIN: u32 = 2;
-/// A leader learns of its successor within this time unless it is cut off, in milliseconds.
-pub(super) const METADATA_DELAY_MS: u64 = 1_000;
 
 /// The last metadata of one broker.
 #[derive(Debug)]

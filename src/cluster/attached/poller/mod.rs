@@ -17,7 +17,9 @@ mod responses;
 mod zookeeper;
 
 use super::budget::AttachedClusterRateLimiter;
-use super::remote_state::{AttachedClusterGroup, DescribedGroupType, PolledClusterState};
+use super::remote_state::{
+    AttachedClusterGroup, DescribedGroupType, METADATA_DELAY_MS, PolledClusterState,
+};
 use super::requests::PartitionsByTopic;
 use build::PollRequest;
 use kafka_protocol::messages::DescribeQuorumResponse;
@@ -34,7 +36,8 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::AttachedClusterDataKind;
-use metadata_source::{METADATA_DELAY_MS, MetadataSources};
+pub(super) use liveness::FailureCheck;
+use metadata_source::MetadataSources;
 use poll_kind::PollKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -121,6 +124,8 @@ pub(super) struct BrokerPollFailure {
     pub(super) last_response_ms: Option<u64>,
     /// Since when its host has refused every connection.
     pub(super) refused_since_ms: Option<u64>,
+    /// What has to arrive before the failure and the metadata are known to hold at the same time.
+    pub(super) check: Option<FailureCheck>,
 }
 
 /// A poll request that waits for its response.
@@ -527,6 +532,12 @@ impl ClusterPoller {
         self.remote.reassignment_count.is_some_and(|moves| moves > 0)
     }
 
+    /// Whether a request for the list of reassignments is likely to succeed.
+    fn can_list_reassignments(&self) -> bool {
+        !self.remote.unavailable.contains_key(&AttachedClusterDataKind::Reassignments)
+            && self.build_request(PollKind::Reassignments).is_some()
+    }
+
     /// How often the data in view is requested, in milliseconds: more often while something
     /// happens, less often if it takes many requests.
     fn view_period_ms(&self, now_ms: u64) -> u64 {
@@ -569,6 +580,7 @@ impl ClusterPoller {
             // Metadata of very many partitions costs the cluster something.
             PollKind::Metadata => view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1),
             PollKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
+            PollKind::Probe(broker) if self.failure_check(broker).is_some() => SUSPECT_PROBE_MS,
             PollKind::Probe(_) => SILENT_PROBE_MS,
             PollKind::MetadataInView => view_ms,
             PollKind::BrokerMetadata(broker) if self.sources.has_unconfirmed_claim(broker) => {
@@ -702,6 +714,13 @@ impl ClusterPoller {
             }
 
             let due_ms = match (self.last_sent_ms.get(&kind), kind) {
+                (Some(sent_ms), PollKind::Metadata) => {
+                    let due_ms = sent_ms + self.period_ms(kind, view_ms);
+                    match self.remote.first_reassignment_check_ms() {
+                        Some(check_ms) if check_ms > *sent_ms => due_ms.min(check_ms),
+                        _ => due_ms,
+                    }
+                }
                 (Some(sent_ms), _) => sent_ms + self.period_ms(kind, view_ms),
                 // Comparing very many brokers would use up the budget, so it comes after all other
                 // first requests.
@@ -977,7 +996,15 @@ impl Client for ClusterPoller {
                 self.on_request_success(now_ms, &pending);
                 self.on_response(now_ms, &pending, &response);
             }
-            ClientRequestResult::Failed(error) => self.on_request_failure(now_ms, &pending, error),
+            ClientRequestResult::Failed(error) => {
+                self.on_request_failure(now_ms, &pending, error);
+                if pending.kind == PollKind::Reassignments {
+                    self.remote.drop_assumed_reassignments();
+                }
+            }
+        }
+        if !self.can_list_reassignments() {
+            self.remote.drop_assumed_reassignments();
         }
 
         self.has_compared_once = self.has_compared_once || self.has_compared_brokers();

@@ -105,11 +105,19 @@ impl ClusterPoller {
         is_correction: bool,
     ) {
         let before = Arc::clone(&self.remote.image);
+        let is_first = self.remote.metadata_ms.is_none();
 
         self.bootstrap_error = None;
         self.remote.silent_brokers = self.unresponsive.keys().copied().collect();
         self.remote.on_metadata(now_ms, from, response, is_full);
+        self.check_failed_brokers(now_ms, &before);
+        if is_first {
+            self.remote.expect_first_reassignments(now_ms);
+        } else if !Arc::ptr_eq(&before, &self.remote.image) {
+            self.remote.assume_reassignments(now_ms, &before);
+        }
         if is_full {
+            self.remote.confirm_ended_reassignments(now_ms);
             self.forget_brokers_without_registry(now_ms);
             self.last_sent_ms.insert(PollKind::Metadata, now_ms);
             if let Some((sent_ms, quorum)) = self.deferred_quorum.take() {
@@ -231,7 +239,7 @@ impl ClusterPoller {
                 });
             }
             (PollKind::Reassignments, Response::ListPartitionReassignments(response)) => {
-                self.remote.on_reassignments(response)
+                self.remote.on_reassignments(pending.at_ms, now_ms, response)
             }
 
             _ => self.on_group_response(now_ms, pending, response),

@@ -10,6 +10,7 @@ use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
 use kafkarium_engine::controller::record::ConfigResource;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, TopicConfigSourceView};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -68,6 +69,15 @@ fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicConfig
     })
 }
 
+/// The value of a setting in a sentence.
+fn format_value(value: Option<&str>) -> &str {
+    match value {
+        None => "none",
+        Some(value) if value.trim().is_empty() => "empty",
+        Some(value) => value,
+    }
+}
+
 /// The resource whose ACLs decide whether these settings are returned.
 fn acl_resource(result: &DescribeConfigsResult) -> RequiredAclResource {
     if result.resource_type == TOPIC_RESOURCE {
@@ -89,8 +99,10 @@ impl PolledClusterState {
             let is_topic = result.resource_type == TOPIC_RESOURCE;
             let name = result.resource_name.as_str();
 
-            // A topic that was deleted after the request is no error.
-            if is_topic && !self.image.topic_ids.contains_key(name) {
+            // A deleted topic is no error, whichever response is the first to show that.
+            let is_deleted = !self.image.topic_ids.contains_key(name)
+                || ErrorCode::from_code(result.error_code) == ErrorCode::UnknownTopicOrPartition;
+            if is_topic && is_deleted {
                 continue;
             }
 
@@ -136,6 +148,12 @@ impl PolledClusterState {
         self.set_configs(ConfigResource::Topic(name), own);
     }
 
+    /// Forgets the settings of a topic.
+    pub(super) fn forget_topic_configs(&mut self, name: &str) {
+        self.settings.remove(name);
+        self.set_configs(ConfigResource::Topic(name.to_owned()), BTreeMap::new());
+    }
+
     /// Describes each setting of a topic that has a new value, for the timeline.
     fn note_config_changes(
         &mut self,
@@ -147,8 +165,8 @@ impl PolledClusterState {
             if let Some(old) = before.iter().find(|old| old.name == new.name)
                 && old.value != new.value
             {
-                let from = old.value.as_deref().unwrap_or("none");
-                let to = new.value.as_deref().unwrap_or("none");
+                let from = format_value(old.value.as_deref());
+                let to = format_value(new.value.as_deref());
                 self.config_changes.push(format!("{topic}: {} {from} → {to}", new.name));
             }
         }

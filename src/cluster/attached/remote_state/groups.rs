@@ -1,9 +1,8 @@
 //! Groups as their coordinators describe them: state, members, subscriptions and committed offsets.
 //!
 //! Invariants: details that only a request for one group returns keep their last value. A rebalance
-//! between two responses follows from the assignments, and from the epoch if the protocol has one.
-//! The classic protocol reports its generation only to members: it is [`UNKNOWN_GENERATION`] unless
-//! a reader of this program is one.
+//! counts once, when a description first shows it. The classic protocol reports its generation only
+//! to members: it is [`UNKNOWN_GENERATION`] unless a reader of this program is one.
 
 use super::{PolledClusterState, cluster_describe_acl};
 use kafka_protocol::messages::offset_fetch_response::{
@@ -72,6 +71,8 @@ pub(crate) struct AttachedClusterGroup {
     pub(crate) kind: DescribedGroupType,
     /// When it was described last.
     pub(crate) described_ms: Option<u64>,
+    /// Its state in that description. The list of groups also sets the state of the snapshot.
+    described_state: ClassicGroupState,
     /// When it was last described before its newest rebalance.
     pub(crate) before_rebalance_ms: Option<u64>,
     /// When its committed offsets were last received.
@@ -232,11 +233,53 @@ fn member_name(member: &GroupMemberSnapshot) -> &str {
     if member.client_id.is_empty() { "a member" } else { &member.client_id }
 }
 
-/// The cause of a rebalance between two responses: members that joined or left; `None`: the
-/// assignment is the same.
-fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<String> {
+/// What identifies a member. A static one gets a new member id with each restart, and keeps its
+/// partitions without a rebalance (KIP-345).
+fn member_identity(member: &GroupMemberSnapshot) -> &str {
+    member.instance.as_deref().unwrap_or(&member.member)
+}
+
+/// The partitions of each member of a group.
+fn assignments(group: &GroupSnapshot) -> BTreeMap<&str, &[(String, i32)]> {
+    group.members.iter().map(|member| (member_identity(member), member.owns.as_slice())).collect()
+}
+
+/// Whether a rebalance has begun between two descriptions of a group. `state_before` is from the
+/// first one.
+fn has_new_rebalance(
+    state_before: ClassicGroupState,
+    before: &GroupSnapshot,
+    after: &GroupSnapshot,
+    kind: DescribedGroupType,
+) -> bool {
+    use ClassicGroupState::{CompletingRebalance, PreparingRebalance};
+
+    // The members of the newer protocol reach the assignment of one epoch in several steps.
+    if let (Some(before), Some(after)) = (&before.consumer, &after.consumer) {
+        return after.epoch > before.epoch;
+    }
+
+    let old = assignments(before);
+    let new = assignments(after);
+    let has_other_members = !old.keys().eq(new.keys());
+    if matches!(kind, DescribedGroupType::Share | DescribedGroupType::Streams) {
+        return has_other_members;
+    }
+
+    match (state_before, after.state) {
+        // Members that join or leave meanwhile take part in the same rebalance.
+        (PreparingRebalance, _) => false,
+        (_, PreparingRebalance) => true,
+        (CompletingRebalance, _) => has_other_members,
+        (_, CompletingRebalance) => true,
+        _ => old != new,
+    }
+}
+
+/// The cause of a rebalance between two descriptions: the members that have joined or left.
+fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> String {
     let has = |group: &GroupSnapshot, member: &GroupMemberSnapshot| {
-        group.members.iter().any(|one| one.member == member.member)
+        group.members.iter().any(|one| member_identity(one) == member_identity(member))
     };
     let joined: Vec<&str> =
         after.members.iter().filter(|member| !has(before, member)).map(member_name).collect();
@@ -250,13 +293,7 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
     };
     let moved: Vec<String> =
         [names(&joined, "joined"), names(&left, "left")].into_iter().flatten().collect();
-    if !moved.is_empty() {
-        return Some(moved.join(", "));
-    }
-
-    let reads = |member: &GroupMemberSnapshot| (Arc::clone(&member.member), member.owns.clone());
-    let is_same = before.members.iter().map(reads).eq(after.members.iter().map(reads));
-    (!is_same).then(|| "the group has rebalanced".to_owned())
+    if moved.is_empty() { "the group has rebalanced".to_owned() } else { moved.join(", ") }
 }
 
 impl PolledClusterState {
@@ -304,6 +341,7 @@ impl PolledClusterState {
                 snapshot: empty_group_snapshot(&name, broker),
                 kind,
                 described_ms: None,
+                described_state: ClassicGroupState::Empty,
                 before_rebalance_ms: None,
                 offsets_ms: None,
                 offsets_requested_ms: None,
@@ -427,7 +465,7 @@ impl PolledClusterState {
     }
 
     /// Replaces the snapshot of a listed group by what `describe` makes of it, and notes a
-    /// rebalance if its members or their partitions have changed.
+    /// rebalance that has begun since its last description.
     pub(super) fn update_group(
         &mut self,
         now_ms: u64,
@@ -440,8 +478,9 @@ impl PolledClusterState {
         let before = group.snapshot.clone();
         let mut after = describe(before.clone());
         if group.described_ms.is_some()
-            && let Some(cause) = rebalance_cause(&before, &after)
+            && has_new_rebalance(group.described_state, &before, &after, group.kind)
         {
+            let cause = rebalance_cause(&before, &after);
             after.rebalances.push(RebalanceStart {
                 at: Instant::from_millis(now_ms),
                 generation: before.generation,
@@ -452,6 +491,7 @@ impl PolledClusterState {
             group.before_rebalance_ms = group.described_ms;
         }
 
+        group.described_state = after.state;
         group.snapshot = after;
         group.described_ms = Some(now_ms);
         self.updated_brokers.insert(broker);

@@ -2,6 +2,7 @@
 //!
 //! Not here: whose metadata counts (`poller/metadata_source`).
 
+use super::reassignments::end_finished_reassignment;
 use super::{BROKER_EPOCH, PolledBroker, PolledClusterState, to_broker_id, to_broker_ids};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponsePartition, MetadataResponseTopic,
@@ -89,24 +90,14 @@ fn to_partition_state(
         known.map(|known| list(known).clone()).unwrap_or_default()
     };
 
-    // Only a controller lists reassignments, so one may be over while the last list still has it.
-    let mut adding = previous(|known| &known.adding);
-    let mut removing = previous(|known| &known.removing);
-    let has_left = adding.iter().chain(&removing).any(|broker| !replicas.contains(broker));
-    let is_complete = removing.is_empty() && adding.iter().all(|broker| isr.contains(broker));
-    if has_left || is_complete {
-        adding.clear();
-        removing.clear();
-    }
-
-    PartitionState {
+    let mut state = PartitionState {
         elr: previous(|known| &known.elr)
             .into_iter()
             .filter(|broker| !isr.contains(broker))
             .collect(),
         last_known_elr: Vec::new(),
-        adding,
-        removing,
+        adding: previous(|known| &known.adding),
+        removing: previous(|known| &known.removing),
         replicas,
         isr,
         leader,
@@ -115,7 +106,11 @@ fn to_partition_state(
         is_recovering: false,
         last_in_sync: Vec::new(),
         damaged: Vec::new(),
-    }
+    };
+
+    // Only a controller lists reassignments, so one may be over while the last list still has it.
+    end_finished_reassignment(&mut state);
+    state
 }
 
 impl PolledClusterState {
@@ -328,6 +323,13 @@ impl PolledClusterState {
         removed.retain(|name| self.image.topic_ids.contains_key(name));
         if changed.is_empty() && removed.is_empty() {
             return;
+        }
+
+        // A topic that was created again does not have the settings of its predecessor.
+        for topic in &changed {
+            if self.image.topic_ids.get(&topic.name) != Some(&topic.id) {
+                self.forget_topic_configs(&topic.name);
+            }
         }
 
         self.update_image(|image| {

@@ -11,6 +11,7 @@ mod configs;
 mod groups;
 mod metadata;
 mod quorum;
+mod reassignments;
 mod share_and_streams_groups;
 mod transactions;
 
@@ -19,6 +20,7 @@ pub(super) use groups::{AttachedClusterGroup, DescribedGroupType};
 pub(super) use metadata::MetadataComparison;
 use quorum::ControllerOutage;
 pub(super) use quorum::{ABSENT_MS, PolledQuorum, denies_controller};
+use reassignments::UnconfirmedReassignments;
 
 use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
 
@@ -39,8 +41,14 @@ use std::sync::Arc;
 
 /// The broker epoch of every broker: clients cannot see the real one.
 pub(super) const BROKER_EPOCH: i64 = 0;
+/// A broker learns of a decision of the controller within this time unless it is cut off, in
+/// milliseconds.
+pub(super) const METADATA_DELAY_MS: u64 = 1_000;
 /// The leader epoch of a high watermark that no present leader has confirmed.
 const NO_LEADER_EPOCH: i32 = -1;
+/// Records that are uncommitted in two responses less than this far apart may only be on their way
+/// to the followers, in milliseconds.
+const REPLICATION_MS: u64 = 300;
 /// An ELR is unknown after this long without a response, in milliseconds: four polls.
 const ELR_AGE_MAX_MS: u64 = 20_000;
 
@@ -123,6 +131,8 @@ pub(super) struct PolledClusterState {
     /// The replicas whose known log end is old, because their broker has refused the last request
     /// for it, or because it is only their last high watermark as a leader.
     pub(super) outdated_log_ends: BTreeSet<(PartitionId, BrokerId)>,
+    /// Some follower has returned an offset, so the cluster does not answer only for leaders.
+    has_follower_responded: bool,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
     /// When each broker has last returned a high watermark, in milliseconds.
     pub(super) ends_polled_ms: BTreeMap<BrokerId, u64>,
@@ -148,6 +158,7 @@ pub(super) struct PolledClusterState {
     pub(super) config_changes: Vec<String>,
     /// How many partitions move, once it is known.
     pub(super) reassignment_count: Option<usize>,
+    unconfirmed: UnconfirmedReassignments,
     /// What is missing, and why.
     pub(super) unavailable: BTreeMap<AttachedClusterDataKind, UnavailableClusterData>,
     /// The first missing ACL for each kind of unavailable data.
@@ -268,7 +279,6 @@ impl PolledClusterState {
         });
 
         let mut refused = None;
-        let mut follower_responded = false;
         for topic in &response.topics {
             for reported in &topic.partitions {
                 let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
@@ -285,7 +295,7 @@ impl PolledClusterState {
                 match ErrorCode::from_code(reported.error_code) {
                     ErrorCode::None if reported.offset < 0 => {}
                     ErrorCode::None => {
-                        follower_responded |= !leads && replica == DEBUGGING_REPLICA_ID;
+                        self.has_follower_responded |= !leads && replica == DEBUGGING_REPLICA_ID;
                         match (replica, timestamp) {
                             (DEBUGGING_REPLICA_ID, EARLIEST) => {
                                 self.replica_log_mut(broker, id).log_start = Some(reported.offset)
@@ -325,7 +335,7 @@ impl PolledClusterState {
         // A follower also refuses while its metadata is older than ours. A service that answers
         // only for leaders refuses for every follower.
         let part = AttachedClusterDataKind::FollowerOffsets;
-        if follower_responded {
+        if self.has_follower_responded {
             self.mark_data_available(part);
         } else if let Some(error) = refused
             && matches!(
@@ -412,7 +422,8 @@ impl PolledClusterState {
         }
         mark.polled_ms = now_ms;
         mark.isr_size = isr_size;
-        mark.is_stalled = mark.uncommitted_since_ms.is_some_and(|since_ms| since_ms < now_ms);
+        mark.is_stalled =
+            mark.uncommitted_since_ms.is_some_and(|since_ms| since_ms + REPLICATION_MS <= now_ms);
     }
 
     /// When a leader has last returned the high watermark of a partition.
@@ -571,45 +582,6 @@ impl PolledClusterState {
 
         self.elr_polled_ms.retain(|_, polled_ms| !is_old(polled_ms));
         self.update_partitions(expired, |state, ()| state.elr.clear());
-    }
-
-    /// Stores the reassignments in progress.
-    pub(super) fn on_reassignments(&mut self, response: &m::ListPartitionReassignmentsResponse) {
-        if !self.check_success_with_acl(
-            AttachedClusterDataKind::Reassignments,
-            response.error_code,
-            cluster_describe_acl,
-            "Describe on the cluster shows them",
-        ) {
-            return;
-        }
-        self.mark_data_available(AttachedClusterDataKind::Reassignments);
-
-        let mut moves: BTreeMap<PartitionId, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
-        for topic in &response.topics {
-            for reported in &topic.partitions {
-                if let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
-                {
-                    let adding = to_broker_ids(&reported.adding_replicas);
-                    let removing = to_broker_ids(&reported.removing_replicas);
-                    moves.insert(id, (adding, removing));
-                }
-            }
-        }
-
-        self.reassignment_count = Some(moves.len());
-
-        // A reassignment that the response omits has ended.
-        let over = self
-            .image
-            .partitions()
-            .filter(|(id, _, state)| state.is_reassigning() && !moves.contains_key(id));
-        let over: Vec<_> = over.map(|(id, ..)| (id, Default::default())).collect();
-        let changed = moves.into_iter().chain(over).collect();
-        self.update_partitions(changed, |state, (adding, removing)| {
-            state.adding = adding;
-            state.removing = removing;
-        });
     }
 
     /// Applies a value to each of these partitions. The image stays the same unless one changes.

@@ -109,10 +109,9 @@ impl PolledClusterState {
                 .map(|topic| Arc::from(topic.as_str()))
                 .collect();
             let members = group.members.iter().map(|member| {
-                member_snapshot(
-                    [&member.member_id, &member.client_id, &member.client_host],
-                    topics.clone(),
-                )
+                let names = [&member.member_id, &member.client_id, &member.client_host];
+                let instance = member.instance_id.as_ref().map(|id| Arc::from(id.as_str()));
+                GroupMemberSnapshot { instance, ..member_snapshot(names, topics.clone()) }
             });
 
             let state = parse_group_state(&group.group_state);
