@@ -11,6 +11,7 @@ mod support;
 
 mod attached;
 mod attached_consent;
+mod attached_routine;
 mod check;
 mod cli;
 mod client_faults;
