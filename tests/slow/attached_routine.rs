@@ -134,9 +134,8 @@ const WORK: [(&str, &str); 17] = [
 ];
 
 /// What a broker that is down or starts causes for a moment, which the host's views can miss.
-const OUTAGE_FINDINGS: [&str; 9] = [
+const OUTAGE_FINDINGS: [&str; 8] = [
     "node_down",
-    "broker_silent",
     "not_serving",
     "catching_up",
     "under_replicated",

@@ -146,7 +146,8 @@ fn polled_broker_state(poller: &ClusterPoller, id: BrokerId) -> Option<BrokerSta
 
     // The metadata from before its return may still name it as a leader.
     if remote.returning_brokers.contains(&id) {
-        return None;
+        let has_restarted = poller.ended_brokers.contains(&id) && remote.is_listed(id);
+        return has_restarted.then_some(BrokerState::Starting);
     }
     if poller.responding.contains_key(&id) {
         return Some(BrokerState::Running);

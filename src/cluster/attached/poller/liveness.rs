@@ -66,8 +66,8 @@ impl ClusterPoller {
             if !self.remote.is_listed(*broker) {
                 failure.check = None;
             } else if !was_listed {
-                if failure.refused_since_ms.is_some() {
-                    failure.refused_since_ms = Some(now_ms);
+                if self.ended_brokers.contains(broker) {
+                    failure.refused_since_ms = failure.refused_since_ms.and(Some(now_ms));
                     failure.check = Some(FailureCheck::AwaitsStart { listed_ms: now_ms });
                 }
                 self.last_sent_ms.remove(&PollKind::Probe(*broker));
@@ -205,6 +205,12 @@ impl ClusterPoller {
         error: ClientRequestError,
     ) {
         let is_refusal = error.kind == ClientRequestErrorKind::ConnectionRefused;
+        if is_refusal {
+            self.ended_brokers.insert(broker);
+        } else if !self.unresponsive.contains_key(&broker) && !self.suspect.contains(&broker) {
+            self.ended_brokers.remove(&broker);
+        }
+
         if let Some(failure) = self.unresponsive.get_mut(&broker) {
             failure.refused_since_ms =
                 is_refusal.then(|| failure.refused_since_ms.unwrap_or(now_ms));

@@ -63,6 +63,7 @@ impl ClusterPoller {
 
     fn forget_broker(&mut self, id: BrokerId) {
         self.unresponsive.remove(&id);
+        self.ended_brokers.remove(&id);
         self.group_cursors.remove(&id);
         self.in_flight.retain(|_, poll| poll.broker() != Some(id));
         self.remote.forget_broker(id);

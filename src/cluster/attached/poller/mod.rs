@@ -186,6 +186,8 @@ pub(super) struct ClusterPoller {
     suspect: BTreeSet<BrokerId>,
     /// Brokers that do not answer.
     pub(super) unresponsive: BTreeMap<BrokerId, BrokerPollFailure>,
+    /// Brokers that have refused a connection in their last outage, so their process has ended.
+    pub(super) ended_brokers: BTreeSet<BrokerId>,
     /// Brokers that answer, and when they did last.
     pub(super) responding: BTreeMap<BrokerId, u64>,
     /// Why no broker answers at the configured addresses.
@@ -227,6 +229,7 @@ impl ClusterPoller {
             deferred_quorum: None,
             suspect: BTreeSet::new(),
             unresponsive: BTreeMap::new(),
+            ended_brokers: BTreeSet::new(),
             responding: BTreeMap::new(),
             bootstrap_error: None,
             login_error: None,
