@@ -134,7 +134,8 @@ const WORK: [(&str, &str); 17] = [
 ];
 
 /// What a broker that is down or starts causes for a moment, which the host's views can miss.
-const OUTAGE_FINDINGS: [&str; 8] = [
+const OUTAGE_FINDINGS: [&str; 9] = [
+    "broker_silent",
     "node_down",
     "not_serving",
     "catching_up",
