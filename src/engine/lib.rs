@@ -28,6 +28,7 @@ mod io_meter;
 pub mod io_metrics;
 mod lifecycle;
 pub mod log;
+mod mutate;
 pub mod observe;
 mod producer_ids;
 pub mod quorum;

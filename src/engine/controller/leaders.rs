@@ -18,6 +18,7 @@ use crate::controller::decision_builder::{
 };
 use crate::controller::partition_change::{LeaderElectionType, PartitionElectionRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
+use crate::mutate::Mutate;
 use crate::observe::{EventKind, FailoverDifference};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -57,9 +58,10 @@ impl LeaderAndIsrSweep {
     /// step continues.
     pub(crate) fn run_batch(mut self, draft: &mut ControllerDecisionBuilder) -> bool {
         let is_done = self.advance_one_batch(draft);
-        if self.fences_brokers
-            && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft))
-        {
+        let may_fence = is_done;
+        let may_fence = draft.config.mutate(Mutant::FencedBeforeItHasLeft, may_fence, || true);
+
+        if self.fences_brokers && may_fence {
             for broker in self.brokers() {
                 write_fencing_record(draft, *broker);
             }
@@ -223,12 +225,15 @@ fn remove_unclean_broker_replicas(
     broker: BrokerId,
     is_wiped: bool,
 ) -> Option<PartitionId> {
-    let keeps_elr = draft.config.has_mutant(Mutant::UncleanReplicaStaysEligible);
+    let leaves_elr = true;
+    let leaves_elr = draft.config.mutate(Mutant::UncleanReplicaStaysEligible, leaves_elr, || false);
+    let leaves_last_in_sync = is_wiped && draft.has_elr();
     let leaves_last_in_sync =
-        is_wiped && draft.has_elr() && !draft.config.has_mutant(Mutant::WipedReplicaKeepsClaim);
+        draft.config.mutate(Mutant::WipedReplicaKeepsClaim, leaves_last_in_sync, || false);
+
     let is_affected = |partition: &PartitionState| {
         partition.isr.contains(&broker)
-            || (partition.elr.contains(&broker) && !keeps_elr)
+            || (leaves_elr && partition.elr.contains(&broker))
             || (is_wiped && partition.last_known_elr.contains(&broker))
             || (leaves_last_in_sync && partition.last_in_sync.contains(&broker))
     };
@@ -247,7 +252,7 @@ fn remove_unclean_broker_replicas(
 
         draft.change_partition(id, rules, |change| {
             change.isr.retain(|member| *member != broker);
-            if !keeps_elr {
+            if leaves_elr {
                 change.unclean.push(broker);
             }
             if is_wiped {

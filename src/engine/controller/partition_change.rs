@@ -12,6 +12,7 @@
 
 use crate::controller::last_resort::{leader_after_total_loss, leader_of_last_resort};
 use crate::controller::record::{DamagedReplica, PartitionState};
+use crate::mutate::Mutate;
 use crate::observe::PartitionElectionReason;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::ids::BrokerId;
@@ -248,8 +249,10 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// Whether the partition has eligible replicas: only with the feature, and while the ISR is
     /// below the minimum.
     fn needs_elr(&self, min_isr: usize) -> bool {
-        let keeps_elr = self.rules.mutant == Some(Mutant::EligibleReplicasNotCleared);
-        self.rules.has_elr && (self.isr.len() < min_isr || keeps_elr)
+        let needs_elr = self.rules.has_elr && self.isr.len() < min_isr;
+        self.rules
+            .mutant
+            .mutate(Mutant::EligibleReplicasNotCleared, needs_elr, || self.rules.has_elr)
     }
 
     /// A replica that leaves an ISR below the minimum stays eligible: the high watermark does not
@@ -328,8 +331,10 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
 
         // An unclean election takes a damaged replica only if there is no other kind.
-        let is_unclean_allowed = self.election == LeaderElectionType::Unclean
-            || self.rules.mutant == Some(Mutant::LeaderOutsideIsr);
+        let is_unclean_allowed = self.election == LeaderElectionType::Unclean;
+        let is_unclean_allowed =
+            self.rules.mutant.mutate(Mutant::LeaderOutsideIsr, is_unclean_allowed, || true);
+
         let are_all_damaged = self.replicas.iter().all(|replica| self.is_damaged(*replica));
         let is_unclean_candidate = |replica: &BrokerId| {
             (self.may_lead)(*replica) && (are_all_damaged || !self.is_damaged(*replica))
@@ -345,7 +350,7 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// The replicas that count as damaged in an election.
     fn effective_damaged_replicas(&self) -> &[DamagedReplica] {
-        if self.rules.mutant == Some(Mutant::DamagedLeaderFirst) { &[] } else { &self.damaged }
+        self.rules.mutant.mutate(Mutant::DamagedLeaderFirst, &self.damaged[..], || &[])
     }
 
     /// Whether no replica is in sync or eligible, and the last leader is absent or damaged.

@@ -67,13 +67,13 @@ pub struct ReplicaPlacer<'r> {
 impl<'r> ReplicaPlacer<'r> {
     /// For the brokers of an image.
     pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> ReplicaPlacer<'r> {
-        // The registration keeps `in_controlled_shutdown` after the broker has stopped, until it
-        // registers again.
-        ReplicaPlacer::for_usable(
-            image,
-            |broker| broker.fenced || !broker.in_controlled_shutdown,
-            rng,
-        )
+        ReplicaPlacer::for_usable(image, ReplicaPlacer::is_usable, rng)
+    }
+
+    /// Whether a broker may get replicas: any that is not shutting down. The registration keeps
+    /// `in_controlled_shutdown` after the broker has stopped, until it registers again.
+    pub(super) fn is_usable(broker: &BrokerImage) -> bool {
+        broker.fenced || !broker.in_controlled_shutdown
     }
 
     /// For those brokers of an image that `is_usable` accepts.

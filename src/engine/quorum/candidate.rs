@@ -10,6 +10,7 @@
 //! pre-votes.
 
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::observe::{EventKind, VoteDecision, VoteRejection};
 use crate::quorum::voters::ReplicaKey;
 use crate::quorum::{
@@ -82,7 +83,9 @@ impl Quorum {
     ) {
         assert!(self.is_voter, "only voters stand");
         // A sole voter gets no response that could complete its pre-vote.
-        if self.voters.majority_size() == 1 || cx.has_mutant(Mutant::NoPreVote) {
+        let needs_pre_vote = self.voters.majority_size() != 1;
+        let needs_pre_vote = cx.mutate(Mutant::NoPreVote, needs_pre_vote, || false);
+        if !needs_pre_vote {
             self.become_candidate(cx, reason);
             return;
         }
@@ -382,7 +385,8 @@ impl Quorum {
         // Logs are compared by the epoch of their last record first, and then by their length.
         let theirs = (request.last_epoch, request.last_epoch_end_offset);
         let ours = (self.log.last_epoch(), self.log.end_offset());
-        let is_behind = theirs < ours && !cx.has_mutant(Mutant::VoteForShorterLog);
+        let is_behind = theirs < ours;
+        let is_behind = cx.mutate(Mutant::VoteForShorterLog, is_behind, || false);
         let log_behind = is_behind.then_some(VoteRejection::LogBehind { theirs, ours });
 
         // A pre-vote is not stored, so an earlier vote is no reason to refuse it.
@@ -409,7 +413,8 @@ impl Quorum {
 
         let already_decided =
             has_leader.or(self.election.voted_for.map(|key| VoteRejection::VotedFor(key.broker)));
-        if already_decided.is_some() && !cx.has_mutant(Mutant::TwoVotesInAnEpoch) {
+        let already_decided = cx.mutate(Mutant::TwoVotesInAnEpoch, already_decided, || None);
+        if already_decided.is_some() {
             return already_decided;
         }
         log_behind

@@ -11,6 +11,7 @@
 
 use crate::controller::record::MetadataRecord;
 use crate::io::{Ctx, LogReadError};
+use crate::mutate::Mutate;
 use crate::observe::EventKind;
 use crate::quorum::log::{QuorumFetchOffsetValidation, last_voter_change};
 use crate::quorum::voters::{VoterChangeError, VoterSet, VoterSetHistory};
@@ -702,8 +703,9 @@ impl Quorum {
     pub(super) fn advance_high_watermark(&mut self, cx: &mut Ctx) {
         let QuorumRoleState::Leader(leader) = &self.role else { return };
         let end = leader.majority_end_offset(self.me, self.log.persisted_end(), &self.voters);
+        let includes_own_epoch = end > leader.epoch_start;
         let includes_own_epoch =
-            end > leader.epoch_start || cx.has_mutant(Mutant::FormerEpochCommitted);
+            cx.mutate(Mutant::FormerEpochCommitted, includes_own_epoch, || true);
         if end <= self.high_watermark || !includes_own_epoch {
             return;
         }

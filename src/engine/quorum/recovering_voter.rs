@@ -21,6 +21,7 @@
 
 use crate::data_loss::{self, LostLogRange, StoreDataLoss};
 use crate::io::{Ctx, LogReadError};
+use crate::mutate::Mutate;
 use crate::observe::EventKind;
 use crate::quorum::Quorum;
 use crate::quorum::recovery::UnreadableQuorumData;
@@ -291,7 +292,8 @@ impl Quorum {
         let is_new_epoch =
             request.epoch > others.epoch || (request.pre_vote && request.epoch == others.epoch);
         let is_furthest = (request.last_epoch, request.last_epoch_end_offset) >= others.position;
-        let is_safe = (is_new_epoch && is_furthest) || cx.has_mutant(Mutant::LossNotCompared);
+        let is_safe = is_new_epoch && is_furthest;
+        let is_safe = cx.mutate(Mutant::LossNotCompared, is_safe, || true);
 
         let has_waited =
             recovering.votes_despite_loss || self.is_leaderless_for(cx.now, VOTE_AFTER_TIMEOUTS);
@@ -309,8 +311,11 @@ impl Quorum {
     /// Whether it can now be a candidate, because its log has all remaining records. If so, it
     /// votes again.
     pub(super) fn try_resume_candidacy(&mut self, cx: &Ctx) -> bool {
-        let is_safe = self.has_longest_log()
-            || (cx.has_mutant(Mutant::LossNotCompared) && self.max_reported_position().is_some());
+        let is_safe = self.has_longest_log();
+        let is_safe = cx.mutate(Mutant::LossNotCompared, is_safe, || {
+            is_safe || self.max_reported_position().is_some()
+        });
+
         let is_due = self.is_voter
             && !self.is_stopping
             && is_safe

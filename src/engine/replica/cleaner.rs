@@ -107,7 +107,10 @@ impl ReplicaManager {
 
     /// The damaged part of a log is gone, so it can be compacted again.
     pub(super) fn resume_cleaning(&mut self, cx: &Ctx, id: PartitionId) {
-        if !cx.has_mutant(Mutant::RepairedLogNotCompacted) && self.cleaner.unreadable.remove(&id) {
+        if cx.has_mutant(Mutant::RepairedLogNotCompacted) {
+            return;
+        }
+        if self.cleaner.unreadable.remove(&id) {
             self.mark_for_maintenance(id);
         }
     }

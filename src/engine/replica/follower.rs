@@ -29,6 +29,7 @@ use super::session::{INITIAL_SESSION_EPOCH, NO_SESSION_ID, next_session_epoch};
 use super::timers::ReplicaManagerTimer;
 use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::observe::TruncationReason;
 use crate::rpc::{InFlightRpc, PeerRequestResult, RpcFailure, RpcPurpose, RpcTracker};
 use kafkarium_base::mutant::Mutant;
@@ -300,8 +301,6 @@ impl ReplicaManager {
         env: &ReplicaManagerContext,
         fetcher: &mut ReplicaFetcher,
     ) -> Vec<ReplicaFetchPartition> {
-        let forgets_epoch =
-            cx.has_mutant(Mutant::LastFetchedEpochLost) && fetcher.session_epoch > 0;
         let mut partitions =
             Vec::with_capacity(fetcher.to_send.len().min(env.config.partitions_per_step));
         while partitions.len() < env.config.partitions_per_step
@@ -321,7 +320,12 @@ impl ReplicaManager {
             // A throttled partition gets at most the bytes of one second at a time.
             let rate = follower_throttle_rate(env, replica, id);
             let rate_bytes = rate.and_then(|rate| u32::try_from(rate).ok()).unwrap_or(u32::MAX);
-            let last_epoch = if forgets_epoch { None } else { replica.log.last_epoch() };
+
+            let last_epoch = replica.log.last_epoch();
+            let last_epoch = cx.mutate(Mutant::LastFetchedEpochLost, last_epoch, || {
+                if fetcher.session_epoch > 0 { None } else { last_epoch }
+            });
+
             partitions.push(ReplicaFetchPartition {
                 partition: id,
                 current_leader_epoch: replica.leader_epoch,
@@ -533,11 +537,12 @@ impl ReplicaManager {
         leader_start: i64,
     ) {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
-        let high_watermark = if cx.has_mutant(Mutant::FollowerHighWatermarkBeyondEnd) {
-            leader_high_watermark
-        } else {
-            leader_high_watermark.min(replica.log.end_offset())
-        };
+        let high_watermark = leader_high_watermark.min(replica.log.end_offset());
+        let high_watermark =
+            cx.mutate(Mutant::FollowerHighWatermarkBeyondEnd, high_watermark, || {
+                leader_high_watermark
+            });
+
         let mut is_changed = false;
         if high_watermark > replica.high_watermark {
             replica.high_watermark = high_watermark;
@@ -573,11 +578,10 @@ impl ReplicaManager {
         leader_end: EpochEnd,
     ) {
         let replica = self.partitions.get(&id).expect("the replica exists");
-        let own_end = match cx.mutant {
-            Some(Mutant::NoEpochComparison) => leader_end.end_offset,
-            Some(Mutant::TruncateToStart) => replica.log.start_offset(),
-            _ => replica.log.end_offset_for_epoch(leader_end.epoch).end_offset,
-        };
+        let own_end = replica.log.end_offset_for_epoch(leader_end.epoch).end_offset;
+        let own_end = cx.mutate(Mutant::NoEpochComparison, own_end, || leader_end.end_offset);
+        let own_end = cx.mutate(Mutant::TruncateToStart, own_end, || replica.log.start_offset());
+
         // A negative end means that the epoch is unknown here.
         let target =
             if own_end < 0 { leader_end.end_offset } else { own_end.min(leader_end.end_offset) };

@@ -13,6 +13,7 @@ use super::{
     NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint,
 };
 use crate::io::{Ctx, FETCH_READ_TIME};
+use crate::mutate::Mutate;
 use crate::rpc::RpcTracker;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
@@ -102,10 +103,9 @@ impl FollowerFetchSession {
         is_unthrottled && self.ready.insert(id) && self.parked.is_some()
     }
 
-    /// For a mutant: as [`FollowerFetchSession::mark_records_ready`], but the records are forgotten
-    /// if no request waits.
-    pub(crate) fn mark_ready_if_parked(&mut self, id: PartitionId) -> bool {
-        self.parked.is_some() && self.mark_records_ready(id)
+    /// Whether a request of the follower waits for its response.
+    pub(crate) fn has_parked_fetch(&self) -> bool {
+        self.parked.is_some()
     }
 
     /// A partition's high watermark has moved: the next response has it.
@@ -286,7 +286,8 @@ impl ReplicaManager {
     ) {
         let known_epoch = self.applied_leader_epoch(env, position.partition);
         let is_ahead = known_epoch.is_none_or(|epoch| epoch < position.current_leader_epoch);
-        if is_ahead && !cx.has_mutant(Mutant::NoLeaderEpochFencing) {
+        let is_ahead = cx.mutate(Mutant::NoLeaderEpochFencing, is_ahead, || false);
+        if is_ahead {
             // The follower has newer metadata. Keeping its position saves it an error and a pause.
             let session =
                 self.follower_sessions.get_mut(&from).expect("the follower has a session");
@@ -351,11 +352,9 @@ impl ReplicaManager {
         let id = position.partition;
         let refusal = |error| Box::new(error_response(env, id, error));
 
-        let leader_epoch = if cx.has_mutant(Mutant::NoLeaderEpochFencing) {
-            NO_LEADER_EPOCH
-        } else {
-            position.current_leader_epoch
-        };
+        let leader_epoch = position.current_leader_epoch;
+        let leader_epoch =
+            cx.mutate(Mutant::NoLeaderEpochFencing, leader_epoch, || NO_LEADER_EPOCH);
         let replica = self
             .find_serving_replica(env, id, leader_epoch, RequiredReplicaRole::Leader)
             .map_err(refusal)?;
@@ -370,14 +369,13 @@ impl ReplicaManager {
         let high_watermark = replica.high_watermark;
         let diverging =
             replica.log.diverging_epoch(position.last_fetched_epoch, position.fetch_offset);
-        let is_same_epoch = position.current_leader_epoch == replica.leader_epoch;
-        let diverging = match cx.mutant {
-            Some(Mutant::NoEpochComparison) => {
-                diverging.filter(|end| end.end_offset < position.fetch_offset)
-            }
-            Some(Mutant::NoLeaderEpochFencing) if !is_same_epoch => None,
-            _ => diverging,
-        };
+        let diverging = cx.mutate(Mutant::NoEpochComparison, diverging, || {
+            diverging.filter(|end| end.end_offset < position.fetch_offset)
+        });
+        let diverging = cx.mutate(Mutant::NoLeaderEpochFencing, diverging, || {
+            if position.current_leader_epoch == replica.leader_epoch { diverging } else { None }
+        });
+
         if let Some(diverging) = diverging {
             if cx.has_mutant(Mutant::DivergingPositionCounts) {
                 self.accept_invalid_position(cx, env, from, broker_epoch, position);

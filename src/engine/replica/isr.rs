@@ -11,6 +11,7 @@ use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
@@ -245,32 +246,32 @@ impl ReplicaManager {
 
         let context = Self::isr_context(env, &replica.config, cx.now);
         let mut joining = leader.replicas_to_add(replica.high_watermark, end, &context);
-        let trusts_old_positions = matches!(
-            cx.mutant,
-            Some(
-                Mutant::JoinWithoutFetch
-                    | Mutant::FencedReplicaJoinsIsr
-                    | Mutant::JoinBelowEpochStart
-                    | Mutant::StaleBrokerEpochJoinsIsr
-            )
-        );
-        if !trusts_old_positions {
-            joining.retain(|follower| {
-                let Some(session) = self.follower_sessions.get_mut(follower) else { return false };
-                let has_fetched =
-                    leader.followers[follower].has_fetched_lately(session.last_fetch_at, &context);
-                if !has_fetched {
-                    session.check_isr_at_next_fetch(id);
-                }
-                has_fetched
-            });
-        }
+
+        // A follower's position may be old, so it also has to be fetching now.
+        joining.retain(|follower| {
+            if cx.has_mutant(Mutant::JoinWithoutFetch)
+                || cx.has_mutant(Mutant::FencedReplicaJoinsIsr)
+                || cx.has_mutant(Mutant::JoinBelowEpochStart)
+                || cx.has_mutant(Mutant::StaleBrokerEpochJoinsIsr)
+            {
+                return true;
+            }
+
+            let Some(session) = self.follower_sessions.get_mut(follower) else { return false };
+            let has_fetched =
+                leader.followers[follower].has_fetched_lately(session.last_fetch_at, &context);
+            if !has_fetched {
+                session.check_isr_at_next_fetch(id);
+            }
+            has_fetched
+        });
         if joining.is_empty() {
             return;
         }
 
         let isr = leader.isr.iter().copied().chain(joining).collect();
-        let is_expansion = !cx.has_mutant(Mutant::JoinNotWaitedFor);
+        let is_expansion = true;
+        let is_expansion = cx.mutate(Mutant::JoinNotWaitedFor, is_expansion, || false);
         leader.propose_isr(isr, is_expansion);
         self.isr_changes.queue.insert(id);
     }

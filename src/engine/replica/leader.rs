@@ -7,6 +7,7 @@
 //! KIP-966), or while the partition has eligible leader replicas. Requests are sent by `isr.rs`.
 
 use crate::controller::image::MetadataImage;
+use crate::mutate::Mutate;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
@@ -271,13 +272,12 @@ impl PartitionLeaderState {
     /// higher minimum, which has not reached this broker yet.
     fn holds_high_watermark(&self, context: &IsrCheckContext) -> bool {
         let is_under_min_isr = self.is_under_min_isr(context.config);
-        match context.mutant {
-            Some(Mutant::HighWatermarkBelowMinIsr) => false,
-            Some(Mutant::HighWatermarkIgnoresElr | Mutant::EligibleReplicasNotCleared) => {
-                is_under_min_isr
-            }
-            _ => is_under_min_isr || self.has_eligible_replicas,
-        }
+        let holds = is_under_min_isr || self.has_eligible_replicas;
+
+        let mutant = context.mutant;
+        let holds = mutant.mutate(Mutant::HighWatermarkBelowMinIsr, holds, || false);
+        let holds = mutant.mutate(Mutant::HighWatermarkIgnoresElr, holds, || is_under_min_isr);
+        mutant.mutate(Mutant::EligibleReplicasNotCleared, holds, || is_under_min_isr)
     }
 
     /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is
@@ -296,10 +296,10 @@ impl PartitionLeaderState {
         let mut lowest = persisted_end;
         for (broker, progress) in &self.followers {
             let may_join = || {
-                context.mutant != Some(Mutant::JoinNotWaitedFor)
-                    && progress.offset.is_some()
+                let may_join = progress.offset.is_some()
                     && progress.is_caught_up(log_end, context.now, context.lag_time_max_ms)
-                    && context.is_eligible(*broker, progress)
+                    && context.is_eligible(*broker, progress);
+                context.mutant.mutate(Mutant::JoinNotWaitedFor, may_join, || false)
             };
             if self.is_in_maximal_isr(*broker) || may_join() {
                 // Nothing is known of a member that has not fetched in this epoch.
@@ -318,26 +318,32 @@ impl PartitionLeaderState {
         log_end: i64,
         context: &IsrCheckContext,
     ) -> Vec<BrokerId> {
-        let ignores_start = context.mutant == Some(Mutant::JoinBelowEpochStart);
-        let has_caught_up =
-            |offset: i64| offset >= high_watermark && (offset >= self.epoch_start || ignores_start);
-        // Both bugs come from a rule without the clause on the lag.
-        let ignores_lag = matches!(
-            context.mutant,
-            Some(Mutant::JoinBelowEpochStart | Mutant::StaleBrokerEpochJoinsIsr)
-        );
+        let mut joining = Vec::new();
+        for (broker, progress) in &self.followers {
+            if self.isr.contains(broker) {
+                continue;
+            }
+            let Some(offset) = progress.offset else { continue };
 
-        self.followers
-            .iter()
-            .filter(|(broker, progress)| {
-                !self.isr.contains(broker)
-                    && progress.offset.is_some_and(has_caught_up)
-                    && (ignores_lag
-                        || progress.is_caught_up(log_end, context.now, context.lag_time_max_ms))
-                    && context.is_eligible(**broker, progress)
-            })
-            .map(|(broker, _)| *broker)
-            .collect()
+            let has_committed_records = offset >= high_watermark;
+            let is_in_epoch = offset >= self.epoch_start;
+            let keeps_up = progress.is_caught_up(log_end, context.now, context.lag_time_max_ms);
+            let has_caught_up = has_committed_records && is_in_epoch && keeps_up;
+
+            // Both bugs come from a rule without the clause on the lag.
+            let mutant = context.mutant;
+            let has_caught_up =
+                mutant.mutate(Mutant::JoinBelowEpochStart, has_caught_up, || has_committed_records);
+            let has_caught_up =
+                mutant.mutate(Mutant::StaleBrokerEpochJoinsIsr, has_caught_up, || {
+                    has_committed_records && is_in_epoch
+                });
+
+            if has_caught_up && context.is_eligible(*broker, progress) {
+                joining.push(*broker);
+            }
+        }
+        joining
     }
 
     /// Members of the ISR that have not kept up for longer than `replica.lag.time.max.ms`.
@@ -377,9 +383,10 @@ impl PartitionLeaderState {
 
             // Its lag time has run out while it had all records. The end of a pending change is
             // followed by a check of its own.
-            let is_overdue = self.isr.contains(broker)
-                && self.pending_isr.is_none()
-                && context.mutant != Some(Mutant::PastLagDeadlineIgnored);
+            let is_overdue = self.isr.contains(broker) && self.pending_isr.is_none();
+            let is_overdue =
+                context.mutant.mutate(Mutant::PastLagDeadlineIgnored, is_overdue, || false);
+
             let delay_ms = (context.lag_time_max_ms / OVERDUE_CHECK_DIVISOR).max(1);
             is_overdue.then(|| context.now.plus_millis(delay_ms))
         };
@@ -412,11 +419,13 @@ impl IsrCheckContext<'_> {
     /// Whether a follower may be in the ISR: unfenced, not stopping, and fetching with the broker
     /// epoch that the controller knows (KIP-903).
     fn is_eligible(&self, broker: BrokerId, progress: &FollowerProgress) -> bool {
-        let is_active = self.image.is_broker_active(broker)
-            || self.mutant == Some(Mutant::FencedReplicaJoinsIsr);
-        let is_stale_allowed = self.mutant == Some(Mutant::StaleBrokerEpochJoinsIsr);
-        let registered_epoch =
-            || self.image.brokers.get(&broker).map(|registered| registered.broker_epoch);
-        is_active && (is_stale_allowed || registered_epoch() == progress.broker_epoch)
+        let is_active = self.image.is_broker_active(broker);
+        let is_active = self.mutant.mutate(Mutant::FencedReplicaJoinsIsr, is_active, || true);
+
+        let registered = self.image.brokers.get(&broker);
+        let is_current = registered.map(|found| found.broker_epoch) == progress.broker_epoch;
+        let is_current = self.mutant.mutate(Mutant::StaleBrokerEpochJoinsIsr, is_current, || true);
+
+        is_active && is_current
     }
 }

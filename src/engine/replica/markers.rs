@@ -6,6 +6,7 @@ use super::purgatory::{
 };
 use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::replica::append::BelowMinIsr;
 use crate::rpc::RpcTracker;
 use crate::txn::markers::{TxnMarkerId, marker_batch};
@@ -74,13 +75,14 @@ impl ReplicaManager {
         // repetition (KAFKA-19999).
         let is_late = marker.transaction_version >= EPOCH_BUMP_VERSION
             && replica.log.has_open_transaction(marker.producer_id, marker.producer_epoch);
-        let has_reached_marker_epoch = |known: DescribedProducerState| {
-            known.producer_id == marker.producer_id && known.producer_epoch >= marker.producer_epoch
-        };
-        if is_late
-            || (cx.has_mutant(Mutant::MarkerRepetitionRefused)
-                && replica.log.producers().any(has_reached_marker_epoch))
-        {
+        let is_late = cx.mutate(Mutant::MarkerRepetitionRefused, is_late, || {
+            let has_reached_marker_epoch = |known: DescribedProducerState| {
+                known.producer_id == marker.producer_id
+                    && known.producer_epoch >= marker.producer_epoch
+            };
+            is_late || replica.log.producers().any(has_reached_marker_epoch)
+        });
+        if is_late {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
 

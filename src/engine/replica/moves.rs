@@ -23,6 +23,7 @@ use crate::io::{Ctx, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::PartitionLog;
 use crate::log::future_marker::future_log_ids;
 pub use crate::log::future_marker::{current_logs, future_marker_key, parse_future_marker_key};
+use crate::mutate::Mutate;
 use crate::observe::EventKind;
 use bytes::Bytes;
 use kafkarium_base::mutant::Mutant;
@@ -351,11 +352,13 @@ impl ReplicaManager {
         let mut pause_ms = BLOCKED_PAUSE_MS;
         let size_before = future.size_bytes;
         if cx.log_reader().has_write_capacity() && !self.damages.is_damaged(id) {
-            match self.copy_next_batches(cx, env, id, &mut future) {
+            let copied = self.copy_next_batches(cx, env, id, &mut future);
+            let copied = copied.map(|outcome| {
+                cx.mutate(Mutant::MovedTooEarly, outcome, || LogDirCopyOutcome::Everything)
+            });
+
+            match copied {
                 Ok(LogDirCopyOutcome::Everything) => self.promote_future_log(cx, id, future),
-                Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => {
-                    self.promote_future_log(cx, id, future)
-                }
                 Ok(LogDirCopyOutcome::Nothing) => {}
                 Ok(LogDirCopyOutcome::Some) => pause_ms = PAUSE_MS,
                 Err(error) => {

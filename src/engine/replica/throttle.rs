@@ -96,7 +96,10 @@ impl ReplicaManager {
 
     /// Ends the pause, and lets all followers continue.
     pub(super) fn end_throttle_pause(&mut self, cx: &Ctx) {
-        if self.throttle.throttled_until <= cx.now || cx.has_mutant(Mutant::ThrottlePauseKept) {
+        if cx.has_mutant(Mutant::ThrottlePauseKept) {
+            return;
+        }
+        if self.throttle.throttled_until <= cx.now {
             return;
         }
 

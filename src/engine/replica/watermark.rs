@@ -154,11 +154,11 @@ impl ReplicaManager {
                 session.as_ref().map(|session| session.last_fetch_at),
             );
             let Some(session) = session else { continue };
-            let should_respond = if cx.has_mutant(Mutant::FetchSessionLostUpdate) {
-                session.mark_ready_if_parked(id)
-            } else {
-                session.mark_records_ready(id)
-            };
+            if cx.has_mutant(Mutant::FetchSessionLostUpdate) && !session.has_parked_fetch() {
+                continue;
+            }
+
+            let should_respond = session.mark_records_ready(id);
             if should_respond {
                 self.touched_followers.insert(*follower);
             }

@@ -19,6 +19,7 @@ use crate::controller::decision_builder::{
 use crate::controller::image::{BrokerImage, MetadataImage};
 use crate::controller::leaders;
 use crate::controller::record::MetadataRecord;
+use crate::mutate::Mutate;
 use crate::observe::{EventKind, FencingReason};
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -275,7 +276,10 @@ fn has_new_disk(draft: &ControllerDecisionBuilder, request: &RegisterBrokerReque
     if let Some(existing) = draft.image.brokers.get(&request.broker) {
         return existing.directory != request.directory;
     }
-    if !draft.has_elr() || draft.config.has_mutant(Mutant::WipedReplicaKeepsClaim) {
+    if draft.config.has_mutant(Mutant::WipedReplicaKeepsClaim) {
+        return false;
+    }
+    if !draft.has_elr() {
         return false;
     }
 
@@ -290,8 +294,8 @@ fn is_clean_restart(
     existing: &BrokerImage,
     request: &RegisterBrokerRequest,
 ) -> bool {
-    existing.broker_epoch == request.previous_broker_epoch
-        || draft.config.has_mutant(Mutant::UncleanReplicaKeepsPlace)
+    let is_clean = existing.broker_epoch == request.previous_broker_epoch;
+    draft.config.mutate(Mutant::UncleanReplicaKeepsPlace, is_clean, || true)
 }
 
 /// A broker's states, which heartbeats change (`BrokerControlState`).

@@ -7,6 +7,7 @@
 use crate::controller::brokers::check_broker_epoch;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::PartitionState;
+use crate::mutate::Mutate;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -95,22 +96,14 @@ fn validate_alter_partition(
     from: BrokerId,
     item: &AlterPartitionItem,
 ) -> Result<(), ErrorCode> {
-    let is_stale_allowed = draft.config.has_mutant(Mutant::StaleAlterPartition);
-
     // The leader has seen metadata that this controller lacks, so there is a newer controller.
     if item.leader_epoch > partition.leader_epoch
         || item.partition_epoch > partition.partition_epoch
     {
         return Err(ErrorCode::NotController);
     }
-    if item.leader_epoch < partition.leader_epoch && !is_stale_allowed {
-        return Err(ErrorCode::FencedLeaderEpoch);
-    }
-    if partition.leader != Some(from) && !is_stale_allowed {
-        return Err(ErrorCode::InvalidRequest);
-    }
-    if item.partition_epoch < partition.partition_epoch && !is_stale_allowed {
-        return Err(ErrorCode::InvalidUpdateVersion);
+    if !draft.config.has_mutant(Mutant::StaleAlterPartition) {
+        require_current_leader(partition, from, item)?;
     }
 
     let includes_leader = item.new_isr.iter().any(|(member, _)| *member == from);
@@ -129,15 +122,36 @@ fn validate_alter_partition(
     if are_all_eligible { Ok(()) } else { Err(ErrorCode::IneligibleReplica) }
 }
 
+/// Whether a request comes from the partition's leader, and is based on its current state.
+fn require_current_leader(
+    partition: &PartitionState,
+    from: BrokerId,
+    item: &AlterPartitionItem,
+) -> Result<(), ErrorCode> {
+    if item.leader_epoch < partition.leader_epoch {
+        return Err(ErrorCode::FencedLeaderEpoch);
+    }
+    if partition.leader != Some(from) {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    if item.partition_epoch < partition.partition_epoch {
+        return Err(ErrorCode::InvalidUpdateVersion);
+    }
+    Ok(())
+}
+
 /// Whether a broker is active, and has not registered again since the leader saw it with
 /// `broker_epoch` (KIP-903).
 fn may_join_isr(draft: &ControllerDecisionBuilder, member: BrokerId, broker_epoch: i64) -> bool {
     let Some(registration) = draft.image.brokers.get(&member) else { return false };
-    let is_active =
-        draft.is_broker_active(member) || draft.config.has_mutant(Mutant::FencedReplicaJoinsIsr);
+    let is_active = draft.is_broker_active(member);
+    let is_active = draft.config.mutate(Mutant::FencedReplicaJoinsIsr, is_active, || true);
+
     let is_current =
         broker_epoch == UNKNOWN_BROKER_EPOCH || broker_epoch == registration.broker_epoch;
-    is_active && (is_current || draft.config.has_mutant(Mutant::StaleBrokerEpochJoinsIsr))
+    let is_current = draft.config.mutate(Mutant::StaleBrokerEpochJoinsIsr, is_current, || true);
+
+    is_active && is_current
 }
 
 /// Whether an ISR has at least one member, only replicas, and each of them once.

@@ -12,9 +12,10 @@ use crate::controller::alter_configs::{ApiError, validate_topic_configs};
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::configs;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
-use crate::controller::image::TopicImage;
+use crate::controller::image::{BrokerImage, TopicImage};
 use crate::controller::placement::ReplicaPlacer;
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
+use crate::mutate::Mutate;
 use crate::observe::{EventKind, PartitionElectionReason};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -307,11 +308,12 @@ fn place_partitions(
         (ErrorCode::InvalidReplicationFactor, message)
     };
 
-    let mut placer = if draft.config.has_mutant(Mutant::StoppedBrokerNotCounted) {
-        ReplicaPlacer::for_usable(draft.image, |broker| !broker.in_controlled_shutdown, rng)
-    } else {
-        ReplicaPlacer::new(draft.image, rng)
-    };
+    let is_usable: fn(&BrokerImage) -> bool = ReplicaPlacer::is_usable;
+    let is_usable = draft.config.mutate(Mutant::StoppedBrokerNotCounted, is_usable, || {
+        |broker| !broker.in_controlled_shutdown
+    });
+
+    let mut placer = ReplicaPlacer::for_usable(draft.image, is_usable, rng);
     placer.validate_replication_factor(factor).map_err(refused)?;
 
     let mut partitions = Vec::with_capacity(count);
