@@ -12,7 +12,7 @@
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
-use crate::numbers::pluralize;
+use crate::numbers::{format_whole_seconds, pluralize};
 use crate::overlays::Dialog;
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
 use crate::screen::Screen;
@@ -96,7 +96,7 @@ fn named_mode_badge(
 pub(crate) fn format_data_age(attached: &AttachedClusterStatus) -> String {
     attached
         .last_response_age_ms
-        .map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
+        .map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} ago", format_whole_seconds(ago_ms)))
 }
 
 /// The number of brokers, and the key for a refresh, as much as fits.

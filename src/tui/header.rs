@@ -9,7 +9,7 @@
 
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;
-use super::numbers::{format_cluster_time, format_count, pluralize};
+use super::numbers::{format_cluster_time, format_count, format_whole_seconds, pluralize};
 use super::pen::{KEY_GAP, Pen, StyledText, styled, styled_width, width};
 use super::regions::Target;
 use super::screen::Screen;
@@ -56,10 +56,13 @@ fn clock_badge(model: &Model, view: &ClusterView) -> (String, ColorRole) {
             (format!(" {} PAUSED {speed}", glyphs::HALTED), ColorRole::Lag)
         }
         ViewTimeMode::Paused { stale_ms: Some(stale) } => {
-            (format!(" {} STALE {} s ", glyphs::HALTED, stale / 1_000), ColorRole::Lag)
+            (format!(" {} STALE {} ", glyphs::HALTED, format_whole_seconds(stale)), ColorRole::Lag)
         }
         ViewTimeMode::Rewound { behind_ms } => {
-            let behind = format!("{}.{} s", behind_ms / 1_000, behind_ms % 1_000 / 100);
+            let behind = match behind_ms {
+                0..60_000 => format!("{}.{} s", behind_ms / 1_000, behind_ms % 1_000 / 100),
+                _ => format_whole_seconds(behind_ms),
+            };
             (format!(" {} REWOUND T−{behind} {speed}", glyphs::REWOUND), ColorRole::Lead)
         }
     }

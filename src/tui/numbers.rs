@@ -63,6 +63,11 @@ pub(crate) fn format_bytes_narrow(value: u64) -> String {
     }
 }
 
+/// A duration that a screen shows while it grows: `0 s`, `59 s`, `4 m 12 s`, `9 h 0 m`.
+pub(crate) fn format_whole_seconds(ms: u64) -> String {
+    if ms < 60_000 { format!("{} s", ms / 1_000) } else { format_duration(ms) }
+}
+
 /// A span with days: `7 d`, `1 h 30 m`, `250 ms`.
 pub(crate) fn format_duration_with_days(ms: u64) -> String {
     if ms >= DAY_MS && ms.is_multiple_of(DAY_MS) {

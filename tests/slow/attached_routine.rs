@@ -279,7 +279,9 @@ fn host_statements(event: &Value) -> Vec<String> {
         "host" if event["fact"] == "broker_ended" => {
             vec![format!("broker_died {}", event["subject"]), "outage".to_owned()]
         }
-        "host" if event["fact"] == "machine_stalled" => vec!["machine_stalled".to_owned()],
+        "host" if event["fact"] == "machine_stalled" || event["fact"] == "broker_busy" => {
+            vec!["machine_stalled".to_owned()]
+        }
         name @ ("reassignment_done" | "log_cleaned") => vec![name.to_owned()],
         _ => Vec::new(),
     }

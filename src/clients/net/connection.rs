@@ -688,7 +688,11 @@ pub(super) async fn open_first_reachable(
                 first_error.get_or_insert((address, failure));
             }
             Some(Ok(ended)) => return ended,
-            Some(Err(broken)) => std::panic::resume_unwind(broken.into_panic()),
+            Some(Err(broken)) if broken.is_panic() => {
+                std::panic::resume_unwind(broken.into_panic())
+            }
+            // Only a runtime that shuts down cancels an attempt, and it drops this task too.
+            Some(Err(_)) => std::future::pending().await,
             None => {
                 let (address, failure) =
                     first_error.expect("there is an address, and every attempt has failed");

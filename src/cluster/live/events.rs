@@ -11,7 +11,7 @@
 
 use crate::history::EVENTS_MAX;
 use crate::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveCluster};
-use kafkarium_base::format::{capitalize, format_bytes, format_duration};
+use kafkarium_base::format::{capitalize, format_bytes, format_duration, format_duration_compact};
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::event_json::name_and_fields;
 use kafkarium_engine::observe::EventKind;
@@ -248,10 +248,10 @@ fn describe_host_event(event: &HostHistoryEvent) -> String {
 
 /// What follows the name of a broker that was busy.
 pub(crate) fn describe_busy_periods(duration: Duration, count: u32) -> String {
-    let seconds = duration.as_secs_f64();
+    let time = format_duration_compact(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX));
     match count {
-        1 => format!("was busy for {seconds:.1} s"),
-        _ => format!("was busy {count} times, {seconds:.1} s in all"),
+        1 => format!("was busy for {time}"),
+        _ => format!("was busy {count} times, {time} in all"),
     }
 }
 

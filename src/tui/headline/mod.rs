@@ -74,8 +74,8 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
             StatusHeadline { level: severity_of(pause), ..diagnosis::with_pause(headline, pause) };
     }
 
-    if view.host.attached.is_some() {
-        // The keys that heal a fault work only on the user's own cluster.
+    if view.host.attached.is_some() || view.host.is_locked_by_lesson() {
+        // The keys that heal a fault work only on a cluster that is the user's own to change.
         for sentence in &mut headline.variants {
             sentence.retain(|(tone, _)| *tone != HeadlineTextTone::Keys);
         }

@@ -43,7 +43,7 @@ impl MenuItem {
     }
 
     /// Whether it changes neither the cluster nor a file. A key of the screen asks by itself.
-    fn is_read_only(&self) -> bool {
+    pub(crate) fn is_read_only(&self) -> bool {
         match &self.cmd {
             Cmd::Run(line) => parse_line(line).is_ok_and(|command| command.is_read_only()),
             _ => true,

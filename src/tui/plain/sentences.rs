@@ -151,10 +151,15 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
 
 /// The verdict on the records of the program's own clients.
 pub(crate) fn describe_ledger(ledger: &LedgerView) -> String {
+    // Retention and compaction do not lower the count.
+    let readable = if ledger.has_deleted_records {
+        String::new()
+    } else {
+        format!(" {} readable,", format_count(ledger.readable.saturating_sub(ledger.unavailable)))
+    };
     let mut numbers = format!(
-        "Records: {} acknowledged, {} readable, {} lost, {} duplicated, {} reordered.",
+        "Records: {} acknowledged,{readable} {} lost, {} duplicated, {} reordered.",
         format_count(ledger.acked),
-        format_count(ledger.readable.saturating_sub(ledger.unavailable)),
         format_count(ledger.lost),
         format_count(ledger.duplicated),
         format_count(ledger.reordered)

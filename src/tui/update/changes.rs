@@ -1,6 +1,7 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command
 //! language.
 
+use super::incident::show_lesson_lock;
 use super::kill_preview;
 use super::toasts::{reject_if_read_only, show_refusal};
 use crate::key_binding::KeyBinding;
@@ -591,7 +592,14 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     vec![Cmd::RequestForecast(line.to_string())]
 }
 
-pub(crate) fn open_menu(model: &mut Model, actions: Actions) -> Vec<Cmd> {
+pub(crate) fn open_menu(model: &mut Model, mut actions: Actions) -> Vec<Cmd> {
+    if model.view.host.is_locked_by_lesson() {
+        actions.items.retain(MenuItem::is_read_only);
+        if actions.items.is_empty() {
+            show_lesson_lock(model);
+            return Vec::new();
+        }
+    }
     if actions.items.is_empty() {
         return show_refusal(model, "There is no action for this.");
     }

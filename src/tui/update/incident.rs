@@ -15,8 +15,7 @@ pub(super) fn explain_unavailable_key(model: &mut Model, binding: &KeyBinding) {
     if model.view.host.is_locked_by_lesson()
         && matches!(binding.requirement, Change | Demo | Faults)
     {
-        let title = "This cluster belongs to the lesson.".to_owned();
-        show_toast(model, HeadlineSeverity::Notice, title, unlock_advice(model).to_owned());
+        show_lesson_lock(model);
         return;
     }
     if !model.view.lesson.as_ref().is_some_and(LessonView::conceals_cause) {
@@ -33,6 +32,12 @@ pub(super) fn explain_unavailable_key(model: &mut Model, binding: &KeyBinding) {
         _ => return,
     };
     show_toast(model, HeadlineSeverity::Notice, title.to_owned(), advice);
+}
+
+/// Shows that the lesson refuses changes now, and how to get past that.
+pub(super) fn show_lesson_lock(model: &mut Model) {
+    let title = "This cluster belongs to the lesson.".to_owned();
+    show_toast(model, HeadlineSeverity::Notice, title, unlock_advice(model).to_owned());
 }
 
 /// How the reader of a lesson gets to change its cluster.

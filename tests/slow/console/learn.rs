@@ -231,8 +231,14 @@ fn the_other_screens_of_a_lesson_offer_changes_only_after_try_out() {
             reader.press(KeyCode::Char(screen));
             text += &reader.text();
         }
+        reader.press(KeyCode::Char('1'));
+        reader.press(KeyCode::Char('x'));
+        text += &reader.text();
+        reader.press(KeyCode::Esc);
+
         ["K kill", "K to kill", "u undo", "R starts", "H heal", "n new topic", "p produce"]
             .into_iter()
+            .chain([":start 3", "suspend"])
             .filter(|offer| text.contains(offer))
             .collect::<Vec<_>>()
     };
