@@ -125,7 +125,7 @@ fn polled_controller_state(remote: &PolledClusterState, id: BrokerId) -> Option<
 /// The state of a broker by the results of requests; `None`: they do not show it yet.
 fn polled_broker_state(poller: &ClusterPoller, id: BrokerId) -> Option<BrokerState> {
     match poller.failure_check(id) {
-        Some(FailureCheck::AwaitsStart { .. }) => return Some(BrokerState::Starting),
+        Some(FailureCheck::Starting { .. }) => return Some(BrokerState::Starting),
         Some(FailureCheck::AwaitsMetadata | FailureCheck::AwaitsProbe { .. }) => return None,
         None => {}
     }

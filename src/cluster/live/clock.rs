@@ -19,7 +19,8 @@ pub(crate) const TICK_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) const STALL_THRESHOLD: Duration = Duration::from_millis(100);
 /// The longest time between two ticks that is no stall.
 pub(crate) const TICK_GAP_MAX: Duration = TICK_INTERVAL.saturating_add(STALL_THRESHOLD);
-/// While the clock waits for a broker, a thread whose timer is nearly due sleeps at least this long.
+/// While the clock waits for a broker, a thread whose timer is nearly due sleeps at least this
+/// long.
 const SLEEP_WHILE_WAITING_MIN: Duration = Duration::from_millis(5);
 /// A tick that is late by more than this shows a busy machine. A shorter stall than
 /// [`STALL_THRESHOLD`] is enough to make a write look slow.

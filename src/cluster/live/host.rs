@@ -227,7 +227,8 @@ impl LiveHostState {
         }
     }
 
-    /// For each running node, the longest time for which it has left its timers since the last call.
+    /// For each running node, the longest time for which it has left its timers since the last
+    /// call.
     pub(crate) fn take_longest_steps(&self) -> BTreeMap<BrokerId, Duration> {
         let peers = self.peer_mailboxes();
         peers.running.iter().map(|(id, mailbox)| (*id, mailbox.take_longest_step())).collect()

@@ -208,8 +208,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Reads the partitions of a fetch in turn, up to its limits of bytes and time: all of them for a full
-    /// fetch, else the marked ones.
+    /// Reads the partitions of a fetch in turn, up to its limits of bytes and time: all of them for
+    /// a full fetch, else the marked ones.
     fn read_partitions(
         &mut self,
         cx: &mut Ctx,

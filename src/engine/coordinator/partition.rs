@@ -141,9 +141,9 @@ pub(super) fn next_shard_timer<C: CoordinatorShard>(
     }
 }
 
-/// Replays as much of the log as the step may still load, and activates the coordinator at the log's
-/// end. Its timer stays due, so it continues in the next step. A read that fails is repeated after a
-/// pause.
+/// Replays as much of the log as the step may still load, and activates the coordinator at the
+/// log's end. Its timer stays due, so it continues in the next step. A read that fails is repeated
+/// after a pause.
 pub(super) fn load_next_chunk<C: CoordinatorShard>(
     coordinator: &mut C,
     cx: &mut Ctx,

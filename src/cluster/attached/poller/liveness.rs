@@ -34,7 +34,7 @@ pub(crate) enum FailureCheck {
     AwaitsProbe { listed_ms: u64 },
     /// The broker has refused connections, and the metadata lists it again since this time, in
     /// milliseconds. Kafka opens its port shortly after the controller has unfenced it.
-    AwaitsStart { listed_ms: u64 },
+    Starting { listed_ms: u64 },
 }
 
 impl FailureCheck {
@@ -43,7 +43,7 @@ impl FailureCheck {
         match self {
             FailureCheck::AwaitsMetadata => false,
             FailureCheck::AwaitsProbe { listed_ms } => sent_ms >= listed_ms,
-            FailureCheck::AwaitsStart { listed_ms } => sent_ms >= listed_ms + METADATA_DELAY_MS,
+            FailureCheck::Starting { listed_ms } => sent_ms >= listed_ms + METADATA_DELAY_MS,
         }
     }
 }
@@ -55,7 +55,7 @@ impl ClusterPoller {
         let failure = self.unresponsive.get(&broker)?;
         let check = failure.check?;
         let is_recent = self.now_ms < failure.since_ms + METADATA_DELAY_MS;
-        (is_recent || matches!(check, FailureCheck::AwaitsStart { .. })).then_some(check)
+        (is_recent || matches!(check, FailureCheck::Starting { .. })).then_some(check)
     }
 
     /// Compares the brokers that do not answer with new metadata, and probes those again that it
@@ -68,7 +68,7 @@ impl ClusterPoller {
             } else if !was_listed {
                 if self.ended_brokers.contains(broker) {
                     failure.refused_since_ms = failure.refused_since_ms.and(Some(now_ms));
-                    failure.check = Some(FailureCheck::AwaitsStart { listed_ms: now_ms });
+                    failure.check = Some(FailureCheck::Starting { listed_ms: now_ms });
                 }
                 self.last_sent_ms.remove(&PollKind::Probe(*broker));
             } else if failure.check == Some(FailureCheck::AwaitsMetadata) {

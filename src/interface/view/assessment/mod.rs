@@ -407,10 +407,11 @@ fn leaderless(
         // eligible.
         let may_need_others = no_controller.is_some()
             && !down_among(view, &partition.candidates.ineligible).is_empty();
+        let may_lose_replica = no_controller.is_some() && may_lose_running_replica(view, partition);
         let is_certain = is_certain
             && !may_need_others
-            && !view.health.has_uncommitted_elections
-            && !(no_controller.is_some() && may_lose_running_replica(view, partition));
+            && !may_lose_replica
+            && !view.health.has_uncommitted_elections;
 
         let problem = Problem::NoLeader {
             partition: partition.clone(),
