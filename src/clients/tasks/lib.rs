@@ -349,9 +349,11 @@ impl WorkloadTasks {
         newest
     }
 
-    /// The ledger's report; `None` if there was no load.
-    pub fn ledger_report(&self) -> Option<LedgerReport> {
-        let ledger = lock_ignoring_poison(&self.shared.ledger);
+    /// The ledger's report; `None` if there was no load. Records that are missing from a topic for
+    /// which `is_compacted` is true do not count as lost.
+    pub fn ledger_report(&self, is_compacted: impl Fn(&str) -> bool) -> Option<LedgerReport> {
+        let mut ledger = lock_ignoring_poison(&self.shared.ledger);
+        ledger.forget_compacted_records(is_compacted);
         (!ledger.is_empty()).then(|| ledger.report())
     }
 

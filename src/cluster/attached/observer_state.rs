@@ -254,7 +254,8 @@ impl AttachedObserverState {
         self.observer.sample_charts();
         let deleted = self.observer.take_deleted_topics();
         if deleted.is_empty() {
-            self.observer.set_ledger_report(workload.ledger_report());
+            let is_compacted = |topic: &str| poller.remote.topic_config(topic).cleanup_compact;
+            self.observer.set_ledger_report(workload.ledger_report(is_compacted));
         }
         for topic in &deleted {
             workload.on_topic_deleted(topic);

@@ -9,6 +9,7 @@ use crate::socket_server::SocketServer;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_config::options::Durability;
+use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
@@ -174,12 +175,15 @@ impl Supervisor {
         let traffic = self.host.link_traffic();
         let links =
             self.host.with_link_faults(|links| active_faults::link_reports(links, &traffic));
-        let ledger = self.workload.ledger_report();
+        let images = snapshots.iter().map(|snapshot| &snapshot.image).chain(&stores.last_images);
+        let newest_image = images.max_by_key(|image| (image.epoch, image.end_offset));
+        let ledger = self.workload.ledger_report(|topic| {
+            newest_image
+                .is_some_and(|image| topic_config(image, &self.config, topic).cleanup_compact)
+        });
         let own_clients = self.workload.own_clients();
 
         let mut observed = self.host.lock_observer();
-        let images = snapshots.iter().map(|snapshot| &snapshot.image).chain(&stores.last_images);
-        let newest_image = images.max_by_key(|image| (image.epoch, image.end_offset));
         observed.observe_new_events(&self.host.clock, &self.host.history, newest_image);
         observed.observer.set_subscriptions(self.host.lock_subscriptions().clone());
         observed.observer.set_host_delays(self.host.delays());

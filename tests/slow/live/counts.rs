@@ -116,3 +116,22 @@ fn a_removed_request_version_is_one_finding_and_one_event() {
     assert_eq!(why.matches("burrow sends ListOffsets version 0.").count(), 1, "{why}");
     assert_eq!(format!("{:?}", cluster.events_after(0).0).matches("ClientRefused").count(), 1);
 }
+
+#[test]
+fn records_that_compaction_removes_before_the_ledger_reads_them_are_not_lost() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    let run = |line: &str| execute_ok(&cluster, line);
+
+    run("topic create profiles --partitions 1 --set cleanup.policy=compact --set segment.ms=200");
+    run("fail Fetch NOT_LEADER_OR_FOLLOWER --client kafkarium-profiles-reader --for 10m");
+    run("produce profiles --rate 50/s --key user");
+    eventually("a compacted log", || {
+        let read = reply_data(&cluster, "consume profiles --from earliest --max 1");
+        (read[0]["offset"].as_i64() > Some(0)).then_some(())
+    });
+
+    run("heal");
+    run("wait readable >= 1 --within 60s");
+    run("expect lost = 0");
+}

@@ -7,8 +7,10 @@ use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult,
 };
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
+use kafkarium_base::config::{ClusterConfig, Timing, TopicConfig};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
+use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, TopicConfigSourceView};
@@ -88,6 +90,11 @@ fn acl_resource(result: &DescribeConfigsResult) -> RequiredAclResource {
 }
 
 impl PolledClusterState {
+    /// The configuration of a topic, with Kafka's default for each setting that is not known.
+    pub(crate) fn topic_config(&self, topic: &str) -> TopicConfig {
+        topic_config(&self.image, &ClusterConfig::for_timing(Timing::Kafka, "", 1), topic)
+    }
+
     /// Stores the settings of topics and brokers.
     pub(crate) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
         let part = AttachedClusterDataKind::Settings;

@@ -210,3 +210,22 @@ fn a_form_writes_and_a_tail_reads_without_changing_the_world() {
     let nothing = sim.open_tail_reader(&request("nothing", TailStart::Start));
     assert_eq!(sim.poll_tail(nothing, 1).problem, "there is no topic nothing");
 }
+
+#[test]
+#[ignore = "slow"]
+fn records_that_compaction_removes_before_the_ledger_reads_them_are_not_lost() {
+    let mut sim = InteractiveSim::new(SimRun::interactive(1, 3), 1);
+    for line in [
+        "topic create profiles --partitions 1 --set cleanup.policy=compact --set segment.ms=200",
+        "fail Fetch NOT_LEADER_OR_FOLLOWER --client kafkarium-profiles-reader --for 10m",
+        "produce profiles --rate 50/s --key user",
+        "wait acked >= 200 --within 60s",
+        "heal",
+        "wait readable >= 1 --within 60s",
+        "expect readable < 150",
+        "expect lost = 0",
+    ] {
+        let reply = execute_line(&mut sim, line);
+        assert!(reply.is_success(), "{line}: {reply:?}");
+    }
+}

@@ -587,6 +587,7 @@ impl World {
             trace.add_line(now, format_args!("client {} {line}", id.0))
         });
 
+        self.forget_compacted_records();
         self.stop_load_if_full(client, sent_bytes);
         if let Some(pause) = client.take_stall_duration() {
             client.is_paused = true;

@@ -36,6 +36,7 @@ use kafkarium_base::time::Instant;
 use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::committed_events::CommittedEventFilter;
+use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::{
     Ctx, Effect, Input, LogReader, RequestKey, RequestToken, WriteAndEventSequences,
@@ -307,6 +308,19 @@ impl World {
     /// The loads and consumers that commands have started, and that still run.
     pub(crate) fn own_clients(&self) -> Vec<kafkarium_view::OwnClient> {
         self.clients.values().filter_map(|client| client.as_workload()?.to_own_client()).collect()
+    }
+
+    /// See [`Ledger::forget_compacted_records`]. The clients of a seed track no compacted topic.
+    fn forget_compacted_records(&mut self) {
+        if !self.command_ledger.has_losses_in_gaps() {
+            return;
+        }
+        let Some(image) = self.newest_image().cloned() else { return };
+        let Some(node) = self.nodes.values().next() else { return };
+
+        self.command_ledger.forget_compacted_records(|topic| {
+            topic_config(&image, &node.config.cluster, topic).cleanup_compact
+        });
     }
 
     /// What became of the records of all clients; `None` if no client ever wrote.

@@ -8,7 +8,7 @@
 //! Invariants: memory is bounded by the records in flight or lost, `LOADS_MAX` loads and
 //! `WINDOW_MAX` records per partition, not by the total. A record that was counted as lost and
 //! appears later is no longer lost. Records whose fate cannot be known are not counted: because the
-//! consumer started later, or because retention removed them before they were read.
+//! consumer started later, or because retention or compaction removed them before they were read.
 //!
 //! Not here: the reason for a loss (the observer knows elections and power failures), and any I/O.
 
@@ -219,6 +219,8 @@ pub struct Ledger {
     partitions: BTreeMap<TopicPartition, PartitionLedger>,
     /// Acknowledged and lost, with partition and offset.
     lost: BTreeMap<LedgerTag, (TopicPartition, i64)>,
+    /// The lost records at whose offsets a consumer has found no record at all.
+    lost_in_gaps: BTreeSet<LedgerTag>,
     readable_in: RecordsByPartition,
     /// Only an incident has one.
     pub audit: Option<RecordAudit>,
@@ -301,7 +303,12 @@ impl Ledger {
         match tracked.window.back() {
             // A consumer passed this offset before the acknowledgement arrived, and the record was
             // not there.
-            Some((last, _)) if *last >= offset => self.mark_lost(tag, partition.clone(), offset),
+            Some((last, _)) if *last >= offset => {
+                if tracked.window.binary_search_by_key(&offset, |(read, _)| *read).is_err() {
+                    self.lost_in_gaps.insert(tag);
+                }
+                self.mark_lost(tag, partition.clone(), offset);
+            }
             _ => {
                 // Two records were acknowledged at one offset: a new leader has reused it, and the
                 // first is lost.
@@ -377,6 +384,27 @@ impl Ledger {
         }
     }
 
+    /// Whether [`Ledger::forget_compacted_records`] may find something.
+    pub fn has_losses_in_gaps(&self) -> bool {
+        !self.lost_in_gaps.is_empty()
+    }
+
+    /// Takes back the losses that compaction explains: it leaves gaps, whereas a truncated log
+    /// gives the offsets to other records. The host calls this before it reports the counts.
+    pub fn forget_compacted_records(&mut self, is_compacted: impl Fn(&str) -> bool) {
+        let mut compacted: BTreeMap<String, bool> = BTreeMap::new();
+        for tag in std::mem::take(&mut self.lost_in_gaps) {
+            let Some((TopicPartition { topic, .. }, _)) = self.lost.get(&tag) else { continue };
+            if *compacted.entry(topic.clone()).or_insert_with(|| is_compacted(topic)) {
+                self.lost.remove(&tag);
+                self.counts.lost -= 1;
+            } else {
+                // An attached console may get the settings of the topic later.
+                self.lost_in_gaps.insert(tag);
+            }
+        }
+    }
+
     /// A topic was deleted: its records are gone on purpose, so none of them is lost.
     pub fn on_topic_deleted(&mut self, topic: &str) {
         if let Some(audit) = &mut self.audit {
@@ -407,9 +435,13 @@ impl Ledger {
         let ahead = tracked.unread.split_off(&(offset + 1));
         let passed = std::mem::replace(&mut tracked.unread, ahead);
         for (passed_offset, waiting) in passed {
-            if Some(waiting) != tag {
-                self.mark_lost(waiting, partition.clone(), passed_offset);
+            if Some(waiting) == tag {
+                continue;
             }
+            if passed_offset < offset {
+                self.lost_in_gaps.insert(waiting);
+            }
+            self.mark_lost(waiting, partition.clone(), passed_offset);
         }
     }
 
@@ -419,6 +451,7 @@ impl Ledger {
         if self.lost.remove(&tag).is_some() {
             // It was not lost after all.
             self.counts.lost -= 1;
+            self.lost_in_gaps.remove(&tag);
             load.consumed.insert(tag.number);
             self.add_readable(partition, 1);
             return;
@@ -605,6 +638,23 @@ mod tests {
             (loss.count, loss.first_offset, loss.last_offset, loss.acks),
             (2, 2, 3, Acks::Leader)
         );
+    }
+
+    #[test]
+    fn compaction_explains_a_gap_but_not_another_record_at_the_offset() {
+        let mut ledger = acked(4, Acks::All);
+        read(&mut ledger, 2, 9);
+        read(&mut ledger, 5, 10);
+        ledger.on_acked(tag(5), &partition(), 4);
+        ledger.on_acked(tag(6), &partition(), 5);
+
+        ledger.forget_compacted_records(|topic| topic != "orders");
+        assert_eq!(ledger.counts().lost, 6);
+
+        ledger.forget_compacted_records(|topic| topic == "orders");
+        let loss = ledger.report().lost.expect("two offsets have other records");
+        assert_eq!((loss.count, loss.first_offset, loss.last_offset), (2, 2, 5));
+        assert!(ledger.lost_in_gaps.is_empty());
     }
 
     #[test]
