@@ -140,10 +140,7 @@ const WORK: [(&str, &str); 17] = [
 ];
 
 /// What a broker that is down or starts causes for a moment, which the host's views can miss.
-/// `broker_silent` is a known false alarm: if a broker restarts between two polls of the metadata,
-/// each response lists it while its connections are refused.
-const OUTAGE_FINDINGS: [&str; 9] = [
-    "broker_silent",
+const OUTAGE_FINDINGS: [&str; 8] = [
     "node_down",
     "not_serving",
     "catching_up",

@@ -4,6 +4,7 @@
 
 use super::poller::ClusterPoller;
 use kafkarium_client::ClientRequestErrorKind;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::QuorumNodeStatus;
 use kafkarium_observer::observation::{BrokerContact, BrokerListing};
 use kafkarium_protocol::ids::BrokerId;
@@ -11,6 +12,14 @@ use kafkarium_protocol::ids::BrokerId;
 /// A controller with Kafka's defaults has fenced a broker that is down within this time, in
 /// milliseconds.
 const FENCING_MS: u64 = 15_000;
+
+/// Whether a broker has replicas, and none of them is in sync with a leader.
+pub(super) fn has_left_all_isrs(image: &MetadataImage, id: BrokerId) -> bool {
+    // A partition without a leader can keep its last replica in the ISR.
+    let states = || image.partitions().map(|(.., state)| state);
+    states().all(|state| state.leader.is_none() || !state.isr.contains(&id))
+        && states().any(|state| state.replicas.contains(&id))
+}
 
 impl ClusterPoller {
     /// For how long a broker has refused connections, in milliseconds, while no controller is
@@ -48,14 +57,7 @@ impl ClusterPoller {
         let refused_since_ms = self.unresponsive.get(&id).and_then(|one| one.refused_since_ms);
         let is_recent =
             refused_since_ms.is_some_and(|since_ms| self.now_ms < since_ms + FENCING_MS);
-        if !is_recent || self.failure_check(id).is_some() {
-            return false;
-        }
-
-        // A partition without a leader can keep its last replica in the ISR.
-        let states = || self.remote.image.partitions().map(|(.., state)| state);
-        states().all(|state| state.leader.is_none() || !state.isr.contains(&id))
-            && states().any(|state| state.replicas.contains(&id))
+        is_recent && self.failure_check(id).is_none() && has_left_all_isrs(&self.remote.image, id)
     }
 
     /// `is_confirmed`: the metadata is current, and the controller is not known to be missing.

@@ -905,6 +905,7 @@ mod tests {
             since_ms: 0,
             last_response_ms: None,
             refused_since_ms: None,
+            has_disconnected: true,
             check: None,
         };
         poller.unresponsive.insert(BrokerId(1), failure);

@@ -18,6 +18,7 @@ use kafka_protocol::messages::{
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::ClientRequestErrorKind;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::error::ErrorCode;
@@ -181,8 +182,13 @@ fn the_first_metadata_is_requested_again_if_a_move_may_have_ended_since() {
 
 #[test]
 fn a_broker_that_returns_is_not_unreachable_until_its_next_probe() {
-    for (opens_port, is_reported) in [(true, false), (false, true)] {
+    for (failure, opens_port, is_reported) in [
+        (ClientRequestErrorKind::ConnectionRefused, true, false),
+        (ClientRequestErrorKind::ConnectionRefused, false, true),
+        (ClientRequestErrorKind::Connection, true, false),
+    ] {
         let mut harness = observed_cluster();
+        harness.cluster.failure = failure;
         harness.cluster.down.insert(4);
         harness.cluster.has_failed_over = true;
         let mut findings = findings_during(&mut harness, 4_000);
@@ -214,6 +220,25 @@ fn a_listed_broker_that_closes_its_port_is_down_if_it_has_left_its_isrs() {
         harness.cluster.down.insert(3);
         let findings = findings_during(&mut harness, 4_000);
         assert!(findings.contains(expected) && !findings.contains(other), "{findings:?}");
+    }
+}
+
+#[test]
+fn a_broker_that_restarts_while_it_stays_listed_is_not_unreachable() {
+    // The return falls at each point between two probes.
+    for down_ms in (2_000..4_000).step_by(250) {
+        let mut cluster = FakeCluster::with_partitions(3, 1);
+        cluster.controller = Some(1);
+        set_partition(&mut cluster, 0, &[1, 2, 3], &[1, 2]);
+        let mut harness = PollerHarness::new(cluster, 100);
+        harness.advance(3_000);
+        harness.cluster.down.insert(3);
+        let mut findings = findings_during(&mut harness, down_ms);
+
+        harness.cluster.down.clear();
+        set_partition(&mut harness.cluster, 0, &[1, 2, 3], &[1, 2, 3]);
+        findings.extend(findings_during(&mut harness, 3_000));
+        assert!(!findings.contains("broker_silent"), "after {down_ms} ms: {findings:?}");
     }
 }
 

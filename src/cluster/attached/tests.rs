@@ -52,6 +52,8 @@ pub(super) struct FakeCluster {
     brokers: i32,
     partitions: i32,
     pub(super) down: BTreeSet<i32>,
+    /// How requests to those brokers fail.
+    pub(super) failure: ClientRequestErrorKind,
     /// Whether the metadata omits brokers that are down, and names other leaders.
     pub(super) has_failed_over: bool,
     product: Product,
@@ -90,6 +92,7 @@ impl FakeCluster {
             brokers,
             partitions,
             down,
+            failure: ClientRequestErrorKind::ConnectionRefused,
             has_failed_over: false,
             product: Product::Kafka,
             ends,
@@ -239,7 +242,7 @@ impl FakeCluster {
         self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
             return ClientRequestResult::Failed(ClientRequestError::new(
-                ClientRequestErrorKind::ConnectionRefused,
+                self.failure,
                 format!("kafka:{}: Connection refused (os error 111)", 9_000 + broker),
             ));
         }

@@ -4,6 +4,7 @@
 //! Invariant: a broker that holds a forwarded request is not silent. That request only says
 //! something about the controller.
 
+use super::super::broker_status::has_left_all_isrs;
 use super::super::remote_state::METADATA_DELAY_MS;
 use super::poll_kind::PollKind;
 use super::{BrokerPollFailure, ClusterPoller, InFlightClusterPoll};
@@ -32,7 +33,7 @@ pub(crate) enum FailureCheck {
     AwaitsMetadata,
     /// The metadata has still listed the broker at this time, in milliseconds.
     AwaitsProbe { listed_ms: u64 },
-    /// The broker has refused connections, and the metadata lists it again since this time, in
+    /// The broker has ended its connections, and the metadata shows its return since this time, in
     /// milliseconds. Kafka opens its port shortly after the controller has unfenced it.
     Starting { listed_ms: u64 },
 }
@@ -59,13 +60,23 @@ impl ClusterPoller {
     }
 
     /// Compares the brokers that do not answer with new metadata, and probes those again that it
-    /// lists for the first time since their failure.
+    /// lists, or has in an ISR, for the first time since their failure.
     pub(super) fn check_failed_brokers(&mut self, now_ms: u64, before: &MetadataImage) {
         for (broker, failure) in &mut self.unresponsive {
             let was_listed = before.brokers.get(broker).is_some_and(|known| !known.fenced);
+            // The active controller can restart without a response that omits it.
+            let has_rejoined = || {
+                has_left_all_isrs(before, *broker)
+                    && !has_left_all_isrs(&self.remote.image, *broker)
+            };
+
             if !self.remote.is_listed(*broker) {
                 failure.check = None;
-            } else if !was_listed {
+            } else if !was_listed || has_rejoined() {
+                // A short restart may refuse no connection, and only close one.
+                if failure.has_disconnected {
+                    self.ended_brokers.insert(*broker);
+                }
                 if self.ended_brokers.contains(broker) {
                     failure.refused_since_ms = failure.refused_since_ms.and(Some(now_ms));
                     failure.check = Some(FailureCheck::Starting { listed_ms: now_ms });
@@ -239,16 +250,17 @@ impl ClusterPoller {
         let refused_since_ms = is_refusal.then_some(now_ms);
 
         // During a timeout, the other brokers have returned new metadata.
-        let may_have_stopped = last_response_ms.is_some()
-            && now_ms < pending.at_ms + pending.timeout_ms
-            && self.remote.is_listed(broker)
-            && !self.healthy_brokers().is_empty();
+        let has_disconnected =
+            last_response_ms.is_some() && now_ms < pending.at_ms + pending.timeout_ms;
+        let may_have_stopped =
+            has_disconnected && self.remote.is_listed(broker) && !self.healthy_brokers().is_empty();
         let check = may_have_stopped.then_some(FailureCheck::AwaitsMetadata);
         let failure = BrokerPollFailure {
             error,
             since_ms: now_ms,
             last_response_ms,
             refused_since_ms,
+            has_disconnected,
             check,
         };
         self.unresponsive.insert(broker, failure);

@@ -124,6 +124,8 @@ pub(super) struct BrokerPollFailure {
     pub(super) last_response_ms: Option<u64>,
     /// Since when its host has refused every connection.
     pub(super) refused_since_ms: Option<u64>,
+    /// Whether its connection has ended before any timeout, as when its process ends.
+    pub(super) has_disconnected: bool,
     /// What has to arrive before the failure and the metadata are known to hold at the same time.
     pub(super) check: Option<FailureCheck>,
 }
