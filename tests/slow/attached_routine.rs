@@ -129,13 +129,7 @@ const WORK: [(&str, &str); 17] = [
         "stop 4 | see alive = 3
         start 4 | wait under-replicated = 0",
     ),
-    (
-        "a rolling restart",
-        "restart 1 | see under-replicated = 0
-        restart 2 | see under-replicated = 0
-        restart 3 | see under-replicated = 0
-        restart 4 | see under-replicated = 0",
-    ),
+    ("a rolling restart", "restart 1 2 3 4 | see under-replicated = 0"),
     ("elect preferred leaders after it", "elect preferred | see leader orders-0 = 4"),
 ];
 

@@ -71,11 +71,13 @@ pub(super) struct PolledClusterEventEmitter {
 }
 
 /// Why a new leader was elected, derived from the previous state of the partition.
-/// `is_recent`: that state is at most [`CLOSE_RESPONSES_MS`] old.
+/// `is_recent`: that state is at most [`CLOSE_RESPONSES_MS`] old. `forbids_unclean`: the topic is
+/// known to have `unclean.leader.election.enable=false`.
 fn election_reason(
     before: &PartitionState,
     after: &PartitionState,
     is_recent: bool,
+    forbids_unclean: bool,
     is_silent: impl Fn(BrokerId) -> bool,
 ) -> PartitionElectionReason {
     let Some(leader) = after.leader else { return PartitionElectionReason::NoneEligible };
@@ -87,6 +89,12 @@ fn election_reason(
     let has_stayed =
         |broker: &BrokerId| Some(*broker) != before.leader && after.isr.contains(broker);
     let has_joined_isr = is_recent && before.leader.is_some() && before.isr.iter().any(has_stayed);
+
+    // If the topic forbids unclean elections, only a user can request one, for a partition without
+    // a leader. That takes two epochs, and the old leader has to be gone.
+    let is_old_leader_in_isr = before.leader.is_some_and(|old| after.isr.contains(&old));
+    let may_be_requested = before.leader.is_none()
+        || (after.leader_epoch > before.leader_epoch + 1 && !is_old_leader_in_isr);
 
     if before.isr.contains(&leader) || has_joined_isr {
         if had_live_leader && after.preferred_leader() == Some(leader) {
@@ -102,6 +110,9 @@ fn election_reason(
     } else if !before.replicas.contains(&leader) || is_old_leader_removed {
         // A new replica joins the ISR in the change that completes its move (KAFKA-19212).
         PartitionElectionReason::Reassignment
+    } else if is_recent && forbids_unclean && !may_be_requested {
+        // It has joined the ISR just before the old leader stopped, as in a rolling restart.
+        PartitionElectionReason::InSync
     } else {
         PartitionElectionReason::Unclean
     }
@@ -633,7 +644,10 @@ impl PolledClusterEventEmitter {
 
         // The epoch also rises without an election, as when a replica is removed.
         if old.leader != new.leader {
-            let reason = election_reason(old, new, is_recent, is_silent);
+            let topic = self.image.topics.get(&partition.topic);
+            let forbids_unclean =
+                topic.is_some_and(|topic| poller.remote.forbids_unclean_election(&topic.name));
+            let reason = election_reason(old, new, is_recent, forbids_unclean, is_silent);
             let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event_id(leader));
             let leader = new.leader;
             let leader_epoch = new.leader_epoch;

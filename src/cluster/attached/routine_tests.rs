@@ -110,6 +110,34 @@ fn an_election_counts_as_unclean_only_if_nothing_else_explains_it() {
 }
 
 #[test]
+fn a_replica_that_returns_just_before_the_leader_stops_is_elected_cleanly_if_it_has_to_be() {
+    // `unclean.leader.election.enable`, the new epoch and ISR, and whether the election is unclean.
+    let cases: [(_, _, &[i32], _); 5] = [
+        (Some("false"), 1, &[2], false),
+        (Some("false"), 3, &[2, 1], false),
+        (Some("false"), 2, &[2], true),
+        (Some("true"), 1, &[2], true),
+        (None, 1, &[2], true),
+    ];
+
+    for (setting, epoch, isr, is_unclean) in cases {
+        let mut cluster = cluster();
+        set_partition(&mut cluster, 0, &[1, 2], &[1]);
+        let mut harness = PollerHarness::new(cluster, 100);
+        harness.advance(3_000);
+        if let Some(value) = setting {
+            let response = describe_topic("unclean.leader.election.enable", value, ErrorCode::None);
+            harness.poller.remote.on_describe_configs(&response);
+        }
+
+        set_partition(&mut harness.cluster, epoch, &[1, 2], isr);
+        harness.advance(2_000);
+        let expected = if is_unclean { (0, 1) } else { (1, 0) };
+        assert_eq!(election_counts(&harness), expected, "{setting:?} {epoch} {isr:?}");
+    }
+}
+
+#[test]
 fn a_new_replica_is_not_out_of_sync_at_the_start_and_the_end_of_its_move() {
     let mut harness = observed_cluster();
     set_partition(&mut harness.cluster, 0, &[1, 2, 3], &[1, 2]);
@@ -246,6 +274,23 @@ fn text(text: &'static str) -> StrBytes {
     StrBytes::from_static_str(text)
 }
 
+/// A response with one setting of `orders`.
+fn describe_topic(
+    name: &'static str,
+    value: &'static str,
+    error: ErrorCode,
+) -> m::DescribeConfigsResponse {
+    let setting = DescribeConfigsResourceResult::default()
+        .with_name(text(name))
+        .with_value(Some(text(value)));
+    let result = DescribeConfigsResult::default()
+        .with_resource_type(TOPIC_RESOURCE)
+        .with_resource_name(text("orders"))
+        .with_error_code(error.code())
+        .with_configs(vec![setting]);
+    m::DescribeConfigsResponse::default().with_results(vec![result])
+}
+
 /// A cluster whose broker 1 has listed the group `billing`.
 fn state_with_group(group_type: &'static str) -> PolledClusterState {
     let listed = m::list_groups_response::ListedGroup::default()
@@ -330,16 +375,7 @@ fn a_changed_setting_has_both_values_and_belongs_to_one_topic() {
             .with_topic_id(uuid::Uuid::from_u128(topic_id));
         state.on_metadata(0, None, &m::MetadataResponse::default().with_topics(vec![topic]), true);
 
-        let setting = DescribeConfigsResourceResult::default()
-            .with_name(text("cleanup.policy"))
-            .with_value(Some(text(value)));
-        let result = DescribeConfigsResult::default()
-            .with_resource_type(TOPIC_RESOURCE)
-            .with_resource_name(text("orders"))
-            .with_error_code(error.code())
-            .with_configs(vec![setting]);
-        state
-            .on_describe_configs(&m::DescribeConfigsResponse::default().with_results(vec![result]));
+        state.on_describe_configs(&describe_topic("cleanup.policy", value, error));
     };
 
     respond(1, "", ErrorCode::None);

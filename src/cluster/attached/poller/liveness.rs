@@ -278,6 +278,9 @@ impl ClusterPoller {
         self.remote.expire_high_watermarks(broker);
         self.remote.stale_leaderships.remove(&broker);
         self.poll_leaders_now();
+
+        // The settings decide whether the elections that follow can be unclean.
+        self.last_sent_ms.remove(&PollKind::TopicConfigs);
     }
 
     /// A broker has not passed a request from `sent_ms` on to a controller. `is_denial`: it has

@@ -95,6 +95,13 @@ impl PolledClusterState {
         topic_config(&self.image, &ClusterConfig::for_timing(Timing::Kafka, "", 1), topic)
     }
 
+    /// Whether a topic is known to have `unclean.leader.election.enable=false`.
+    pub(crate) fn forbids_unclean_election(&self, topic: &str) -> bool {
+        let Some(settings) = self.settings.get(topic) else { return false };
+        let setting = settings.iter().find(|one| one.name == "unclean.leader.election.enable");
+        setting.is_some_and(|setting| setting.value.as_deref() == Some("false"))
+    }
+
     /// Stores the settings of topics and brokers.
     pub(crate) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
         let part = AttachedClusterDataKind::Settings;
