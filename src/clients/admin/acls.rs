@@ -12,10 +12,8 @@ use super::{AdminError, Transport, send_change, send_request, str_bytes, with_re
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{
     CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse,
-    DescribeConfigsRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::acl::{
@@ -32,6 +30,7 @@ use kafkarium_command::{AclCommand, Reply};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{BROKER_RESOURCE, describe_configs_request};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -219,11 +218,9 @@ impl DescribedAuthorizerConfig {
         let broker =
             brokers.first().ok_or_else(|| AdminError::new("the cluster names no broker"))?.node_id;
 
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(super::configs::BROKER)
-            .with_resource_name(str_bytes(&broker.0.to_string()))
-            .with_configuration_keys(Some([SUPER_USERS, ALLOW_EVERYONE].map(str_bytes).to_vec()));
-        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+        let keys = [SUPER_USERS, ALLOW_EVERYONE];
+        let request =
+            describe_configs_request(BROKER_RESOURCE, [broker.0.to_string()], Some(&keys));
         let response = send_request!(
             transport,
             DestinationBroker::Broker(BrokerId(broker.0)),

@@ -9,25 +9,23 @@ use super::{
     AdminError, Transport, check_change_error, check_error, format_counted_noun, send_change,
     send_request, str_bytes, with_retries,
 };
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use kafka_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
 };
-use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table::find_config_def;
 use kafkarium_base::spelling::nearest_name;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{ConfigResourceArg, Reply};
+use kafkarium_protocol::requests::{
+    BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE, TOPIC_RESOURCE,
+    describe_configs_request,
+};
 use serde_json::{Value, json};
 
-/// Kafka's `ConfigResource.Type`.
-pub(super) const TOPIC: i8 = 2;
-pub(super) const BROKER: i8 = 4;
-pub(super) const GROUP: i8 = 32;
-const CLIENT_METRICS: i8 = 16;
 /// Kafka's `AlterConfigOp.OpType`.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
@@ -42,17 +40,17 @@ const DYNAMIC_GROUP_CONFIG: i8 = 8;
 
 fn resolve_config_resource(entity: &ConfigResourceArg) -> (i8, String, DestinationBroker) {
     match entity {
-        ConfigResourceArg::Topic(name) => (TOPIC, name.clone(), DestinationBroker::Any),
-        ConfigResourceArg::Group(name) => (GROUP, name.clone(), DestinationBroker::Any),
+        ConfigResourceArg::Topic(name) => (TOPIC_RESOURCE, name.clone(), DestinationBroker::Any),
+        ConfigResourceArg::Group(name) => (GROUP_RESOURCE, name.clone(), DestinationBroker::Any),
         ConfigResourceArg::ClientMetrics(name) => {
-            (CLIENT_METRICS, name.clone(), DestinationBroker::Any)
+            (CLIENT_METRICS_RESOURCE, name.clone(), DestinationBroker::Any)
         }
         ConfigResourceArg::Broker(selector) => (
-            BROKER,
+            BROKER_RESOURCE,
             selector.to_string(),
             selector.single_id().map_or(DestinationBroker::Any, DestinationBroker::Broker),
         ),
-        ConfigResourceArg::Brokers => (BROKER, String::new(), DestinationBroker::Any),
+        ConfigResourceArg::Brokers => (BROKER_RESOURCE, String::new(), DestinationBroker::Any),
     }
 }
 
@@ -77,11 +75,7 @@ fn fetch_settings(
     transport: &mut dyn Transport,
 ) -> Result<Vec<DescribeConfigsResourceResult>, AdminError> {
     let (kind, name, to) = resolve_config_resource(entity);
-    let resource = DescribeConfigsResource::default()
-        .with_resource_type(kind)
-        .with_resource_name(str_bytes(&name))
-        .with_configuration_keys(None);
-    let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+    let request = describe_configs_request(kind, [name], None);
     let response = send_request!(transport, to, DescribeConfigs, request)?;
 
     let mut settings = Vec::new();
@@ -191,11 +185,7 @@ pub(super) fn fetch_topic_overrides(
     topic: &str,
     transport: &mut dyn Transport,
 ) -> Result<Vec<KeyValueArg>, AdminError> {
-    let resource = DescribeConfigsResource::default()
-        .with_resource_type(TOPIC)
-        .with_resource_name(str_bytes(topic))
-        .with_configuration_keys(None);
-    let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+    let request = describe_configs_request(TOPIC_RESOURCE, [topic], None);
     let response = send_request!(transport, DestinationBroker::Any, DescribeConfigs, request)?;
 
     let mut overrides = Vec::new();

@@ -21,6 +21,7 @@ use kafkarium_command::{PartitionArg, PartitionTarget, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_protocol::requests::LATEST_TIMESTAMP;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -194,7 +195,7 @@ impl RecordDeletion<'_> {
     ) -> Result<(), AdminError> {
         let mut unread = topic.clone();
         unread.partitions.retain(|partition| !self.ends.contains_key(&partition.partition_index));
-        let listed = topics::list_offsets(&unread, topics::LATEST, transport);
+        let listed = topics::list_offsets(&unread, LATEST_TIMESTAMP, transport);
         self.ends.extend(&listed.offsets);
 
         for partition in &unread.partitions {

@@ -3,15 +3,15 @@
 
 use crate::{AdminError, RETRY_BACKOFF, Transport, check_read_error, send_request};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest};
+use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest};
 use kafkarium_client::consumer::empty_fetches::{
-    EARLIEST_LOCAL_TIMESTAMP, EmptyFetches, REMOTE_MAX_WAIT_MS, unparsable_batch_error,
+    EmptyFetches, REMOTE_MAX_WAIT_MS, unparsable_batch_error,
 };
 use kafkarium_client::consumer::last_records::{LastRecordsSearch, LastRecordsSearchStep};
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_client::{DestinationBroker, ReadApi};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{EARLIEST_LOCAL_TIMESTAMP, OffsetQuery, list_offsets_request};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -104,13 +104,8 @@ fn fetch_local_start(
     leader: DestinationBroker,
     transport: &mut dyn Transport,
 ) -> Result<i64, AdminError> {
-    let part = ListOffsetsPartition::default()
-        .with_partition_index(partition.partition)
-        .with_timestamp(EARLIEST_LOCAL_TIMESTAMP);
-    let topic = ListOffsetsTopic::default().with_name(to_topic_name(&partition.topic));
-    let request = ListOffsetsRequest::default()
-        .with_replica_id(WireBrokerId(-1))
-        .with_topics(vec![topic.with_partitions(vec![part])]);
+    let query = OffsetQuery::new(&partition.topic, partition.partition, EARLIEST_LOCAL_TIMESTAMP);
+    let request = list_offsets_request([query]);
     let response = send_request!(transport, leader, ListOffsets, request)?;
 
     let Some(part) = response.topics.first().and_then(|topic| topic.partitions.first()) else {

@@ -21,6 +21,7 @@ mod delete_records;
 mod deletion;
 pub mod groups;
 mod last_records;
+mod leader_offsets;
 pub mod lookup;
 mod outcome;
 mod partitions;

@@ -15,6 +15,7 @@ use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::quote_word;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::requests::{GROUP_RESOURCE, TOPIC_RESOURCE};
 use std::fmt;
 
 /// What a cluster sends if it does not report the allowed operations.
@@ -245,8 +246,8 @@ fn required_cluster_operation(request: &Request) -> Option<&'static str> {
 /// The resource of settings, by Kafka's number for its type.
 fn config_acl_resource(kind: i8, name: &str) -> RequiredAclResource {
     match kind {
-        super::configs::TOPIC => RequiredAclResource::Topic(name.to_owned()),
-        super::configs::GROUP => RequiredAclResource::Group(name.to_owned()),
+        TOPIC_RESOURCE => RequiredAclResource::Topic(name.to_owned()),
+        GROUP_RESOURCE => RequiredAclResource::Group(name.to_owned()),
         _ => RequiredAclResource::Cluster,
     }
 }

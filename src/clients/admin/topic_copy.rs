@@ -8,37 +8,34 @@
 //! Not here: records (`client::copying`) and groups (`groups::offsets`).
 
 use super::permissions::is_authorization_error;
-use super::topics::{self, EARLIEST, LATEST};
+use super::topics;
 use super::{
     AdminError, TIMEOUT_MS, Transport, check_error, check_read_error, fetch_metadata,
-    from_wire_broker_id, retry_or_explain, send_request, str_bytes, unpack_response, with_retries,
+    from_wire_broker_id, retry_or_explain, send_request, str_bytes, with_retries,
 };
+use crate::leader_offsets::{LeaderOffsetQueries, ListOffsetsError};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{
-    CreateTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest, InitProducerIdRequest,
-    ListOffsetsRequest, ProducerId, TransactionalId,
+    CreateTopicsRequest, InitProducerIdRequest, ProducerId, TransactionalId,
 };
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_client::{DestinationBroker, ReadApi};
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{
+    EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, OffsetQuery, TOPIC_RESOURCE, TRANSACTION_KEY,
+    describe_configs_request, find_coordinator_request,
+};
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
-/// Kafka's `ConfigResource.Type.TOPIC`.
-const TOPIC: i8 = 2;
 /// Kafka's `DescribeConfigsResponse.ConfigSource.DYNAMIC_TOPIC_CONFIG`: set for the topic itself.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 /// Topics in one request for settings.
 const TOPICS_PER_REQUEST: usize = 200;
-/// The key type of FindCoordinator for a transactional id.
-const TRANSACTION_KEY_TYPE: i8 = 1;
 /// The default of `max.message.bytes`: a topic's largest batch, in bytes.
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 1_048_588;
 
@@ -190,17 +187,7 @@ fn fetch_config_chunk(
     skips_denied: bool,
     transport: &mut dyn Transport,
 ) -> Result<Vec<(String, TopicConfigs)>, AdminError> {
-    let request = DescribeConfigsRequest::default().with_resources(
-        names
-            .iter()
-            .map(|name| {
-                let resource = DescribeConfigsResource::default()
-                    .with_resource_type(TOPIC)
-                    .with_resource_name(str_bytes(name));
-                resource.with_configuration_keys(None)
-            })
-            .collect(),
-    );
+    let request = describe_configs_request(TOPIC_RESOURCE, names, None);
     let response = send_request!(transport, DestinationBroker::Any, DescribeConfigs, request)?;
 
     let mut found = Vec::new();
@@ -332,48 +319,30 @@ fn try_list_offsets(
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
     let (timestamp, is_committed) = match spec {
-        OffsetSpec::Earliest => (EARLIEST, false),
-        OffsetSpec::LastStable => (LATEST, true),
-        OffsetSpec::HighWatermark => (LATEST, false),
+        OffsetSpec::Earliest => (EARLIEST_TIMESTAMP, false),
+        OffsetSpec::LastStable => (LATEST_TIMESTAMP, true),
+        OffsetSpec::HighWatermark => (LATEST_TIMESTAMP, false),
         OffsetSpec::Timestamp(at_ms) => (at_ms, true),
     };
 
-    let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<ListOffsetsPartition>>> = BTreeMap::new();
+    let mut queries = LeaderOffsetQueries::default();
+    queries.is_read_committed = is_committed;
+    queries.needs_all_leaders = true;
     for (name, topic) in topics {
         for (part, leader) in &topic.leaders {
             let no_leader = || AdminError::new_retriable(format!("{name}-{part} has no leader"));
-            let wanted = ListOffsetsPartition::default()
-                .with_partition_index(*part)
-                .with_timestamp(timestamp);
-            by_leader
-                .entry(leader.ok_or_else(no_leader)?)
-                .or_default()
-                .entry(name)
-                .or_default()
-                .push(wanted);
+            let leader = BrokerId(leader.ok_or_else(no_leader)?);
+            queries.add(leader, OffsetQuery::new(name, *part, timestamp));
         }
     }
 
-    let mut requests = Vec::new();
-    for (leader, wanted) in by_leader {
-        let topic = |(name, parts)| {
-            ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(parts)
-        };
-        let request = ListOffsetsRequest::default()
-            .with_replica_id(m::BrokerId(-1))
-            .with_isolation_level(i8::from(is_committed))
-            .with_topics(wanted.into_iter().map(topic).collect());
-        requests.push((BrokerId(leader), Request::ListOffsets(request)));
-    }
-
     let mut found = BTreeMap::new();
-    for (_, result) in transport.send_all(requests, |_| false) {
-        let response = unpack_response!(ListOffsets, result.map_err(AdminError::no_response))?;
-        for topic in response.topics {
-            for part in topic.partitions {
-                let at = TopicPartition::new(&topic.name.0, part.partition_index);
-                check_read_error(&at, ReadApi::ListOffsets, part.error_code, transport)?;
-                found.insert(at, part.offset);
+    for (partition, result) in queries.send(transport) {
+        match result {
+            Ok(offset) => _ = found.insert(partition, offset),
+            Err(ListOffsetsError::Request(error)) => return Err(error),
+            Err(ListOffsetsError::Partition(code)) => {
+                check_read_error(&partition, ReadApi::ListOffsets, code.code(), transport)?
             }
         }
     }
@@ -492,9 +461,7 @@ fn fence_producer(
     timeout_ms: i32,
     transport: &mut dyn Transport,
 ) -> Result<ErrorCode, AdminError> {
-    let request = FindCoordinatorRequest::default()
-        .with_key_type(TRANSACTION_KEY_TYPE)
-        .with_coordinator_keys(vec![str_bytes(transactional_id)]);
+    let request = find_coordinator_request(TRANSACTION_KEY, transactional_id);
     let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("the broker has named no coordinator"))?;

@@ -16,6 +16,7 @@ use super::{
     check_change_error, fetch_metadata, from_wire_broker_ids, send_change, send_request, str_bytes,
     to_wire_broker_id, with_retries,
 };
+use crate::leader_offsets::{LeaderOffsetQueries, ListOffsetsError};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -23,26 +24,22 @@ use kafka_protocol::messages::create_topics_request::{
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
 use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse,
-    DeleteTopicsRequest, DescribeTopicPartitionsRequest, ListOffsetsRequest, MetadataResponse,
+    DeleteTopicsRequest, DescribeTopicPartitionsRequest, MetadataResponse,
 };
-use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
+use kafkarium_client::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use kafkarium_client::{ClientEnvironment, ClientRequestErrorKind, DestinationBroker, ReadApi};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
 use kafkarium_command::{ConfigResourceArg, NameListArgs, PartitionArg, TopicCommand};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_protocol::requests::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, OffsetQuery};
 use std::collections::BTreeMap;
-
-/// The timestamps with which ListOffsets requests the first and the next offset.
-pub(super) const EARLIEST: i64 = -2;
-pub(super) const LATEST: i64 = -1;
 
 pub(super) fn list<'a>(
     listed: &'a NameListArgs,
@@ -248,70 +245,49 @@ pub(super) fn fetch_offset_ranges(
     topic: &MetadataResponseTopic,
     transport: &mut dyn Transport,
 ) -> (ListedOffsets, ListedOffsets) {
-    let starts = list_offsets(topic, EARLIEST, transport);
+    let starts = list_offsets(topic, EARLIEST_TIMESTAMP, transport);
     // A leader that did not report the first offset is not asked again.
     let mut reachable = topic.clone();
     reachable
         .partitions
         .retain(|partition| starts.offsets.contains_key(&partition.partition_index));
-    let ends = list_offsets(&reachable, LATEST, transport);
+    let ends = list_offsets(&reachable, LATEST_TIMESTAMP, transport);
     (starts, ends)
 }
 
-/// The offset at `timestamp`, which can also be `EARLIEST` or `LATEST`, of every partition whose
-/// leader answers.
+/// The offset at `timestamp`, which can also be `EARLIEST_TIMESTAMP` or `LATEST_TIMESTAMP`, of
+/// every partition whose leader answers.
 pub(super) fn list_offsets(
     topic: &MetadataResponseTopic,
     timestamp: i64,
     transport: &mut dyn Transport,
 ) -> ListedOffsets {
-    let mut by_leader: BTreeMap<i32, Vec<ListOffsetsPartition>> = BTreeMap::new();
+    let topic_name = topic_name_of(topic);
+    let mut queries = LeaderOffsetQueries::default();
     for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
-        let wanted = ListOffsetsPartition::default()
-            .with_partition_index(partition.partition_index)
-            .with_timestamp(timestamp);
-        by_leader.entry(partition.leader_id.0).or_default().push(wanted);
-    }
-
-    let mut requests = Vec::new();
-    for (leader, partitions) in by_leader {
-        let topic = ListOffsetsTopic::default()
-            .with_name(to_topic_name(&topic_name_of(topic)))
-            .with_partitions(partitions);
-        let request = ListOffsetsRequest::default()
-            .with_replica_id(WireBrokerId(-1))
-            .with_topics(vec![topic]);
-        requests.push((BrokerId(leader), Request::ListOffsets(request)));
+        let query = OffsetQuery::new(&topic_name, partition.partition_index, timestamp);
+        queries.add(partition.leader_id.into(), query);
     }
 
     let mut found = ListedOffsets::default();
-    for (leader, result) in transport.send_all_best_effort(requests) {
-        if let Err(error) = &result
-            && !error.kind.is_temporary()
-        {
-            // No retry helps with a refused login, or with a broker of another cluster.
-            let error = AdminError::no_response(error.clone());
-            let led = topic.partitions.iter().filter(|one| one.leader_id.0 == leader.0);
-            found.errors.extend(led.map(|one| (one.partition_index, error.clone())));
-        }
+    for (TopicPartition { partition, .. }, result) in queries.send(transport) {
+        match result {
+            Ok(offset) => _ = found.offsets.insert(partition, offset),
+            // If a leader does not answer, its offsets are unknown: the rest is still useful. But
+            // no retry helps with a refused login, or with a broker of another cluster.
+            Err(ListOffsetsError::Request(error)) => {
+                if error.no_response.is_some_and(|kind| !kind.is_temporary()) {
+                    found.errors.insert(partition, error);
+                }
+            }
+            Err(ListOffsetsError::Partition(code)) => {
+                let name = format!("{topic_name}-{partition}");
+                let environment = transport.environment();
+                let error = AdminError::of_read(&name, ReadApi::ListOffsets, code, environment);
 
-        // If a leader does not answer, its offsets are unknown: the rest is still useful.
-        let Ok(Response::ListOffsets(response)) = result else { continue };
-        for part in response.topics.into_iter().flat_map(|topic| topic.partitions) {
-            let error = ErrorCode::from_code(part.error_code);
-            if error.is_none() {
-                found.offsets.insert(part.partition_index, part.offset);
-            } else {
-                let name = format!("{}-{}", topic_name_of(topic), part.partition_index);
-                let error = AdminError::of_read(
-                    &name,
-                    ReadApi::ListOffsets,
-                    error,
-                    transport.environment(),
-                );
                 // A partition that one broker lacks is no missing topic.
                 let code = if error.is_retriable { None } else { error.code };
-                found.errors.insert(part.partition_index, AdminError { code, ..error });
+                found.errors.insert(partition, AdminError { code, ..error });
             }
         }
     }

@@ -18,9 +18,8 @@ use kafka_protocol::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic,
 };
 use kafka_protocol::messages::{
-    DescribeProducersRequest, DescribeTransactionsRequest, FindCoordinatorRequest,
-    InitProducerIdRequest, ListTransactionsRequest, ProducerId, TransactionalId,
-    WriteTxnMarkersRequest,
+    DescribeProducersRequest, DescribeTransactionsRequest, InitProducerIdRequest,
+    ListTransactionsRequest, ProducerId, TransactionalId, WriteTxnMarkersRequest,
 };
 use kafkarium_base::format::{format_duration, format_table};
 use kafkarium_client::DestinationBroker;
@@ -29,10 +28,8 @@ use kafkarium_command::{PartitionArg, Reply, TransactionCommand};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{TRANSACTION_KEY, find_coordinator_request};
 use serde_json::{Value, json};
-
-/// The key type of FindCoordinator for a transactional id.
-const TRANSACTION_KEY_TYPE: i8 = 1;
 
 /// The longest line, in characters.
 const LINE_CHARS: usize = 80;
@@ -127,9 +124,7 @@ pub(crate) fn find_coordinator(
     name: &str,
     transport: &mut dyn Transport,
 ) -> Result<BrokerId, AdminError> {
-    let request = FindCoordinatorRequest::default()
-        .with_key_type(TRANSACTION_KEY_TYPE)
-        .with_coordinator_keys(vec![str_bytes(name)]);
+    let request = find_coordinator_request(TRANSACTION_KEY, name);
     let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response
         .coordinators

@@ -16,8 +16,8 @@ use kafka_protocol::messages::{
     DeleteTopicsRequest, FindCoordinatorRequest, GroupId, LeaveGroupRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::consumer::empty_fetches::EARLIEST_LOCAL_TIMESTAMP;
 use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::requests::{EARLIEST_LOCAL_TIMESTAMP, EARLIEST_TIMESTAMP};
 
 /// The first versions with several keys, and with several groups.
 const BATCHED_COORDINATORS_VERSION: i16 = 4;
@@ -34,7 +34,6 @@ const TOPIC_IDS_VERSION: i16 = 6;
 /// From here on ListOffsets returns the start of the local log (KIP-405). Before, Kafka has no
 /// tiered storage, so that is the earliest offset.
 const LOCAL_START_VERSION: i16 = 8;
-const EARLIEST_TIMESTAMP: i64 = -2;
 /// From here on Fetch has topic ids instead of names (KIP-516).
 const FETCH_BY_ID_VERSION: i16 = 13;
 

@@ -6,13 +6,11 @@ use crate::address::BrokerAddress;
 use kafkarium_client::ClientRequestResult;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Request;
+use kafkarium_protocol::requests::TOPIC_RESOURCE;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use tokio::sync::{mpsc, oneshot};
-
-/// Kafka's `ConfigResource.Type.TOPIC`.
-const TOPIC_RESOURCE: i8 = 2;
 
 /// Whether a broker with these API versions may use ZooKeeper. With KRaft it has DescribeQuorum.
 pub fn may_use_zookeeper(versions: &BTreeMap<i16, (i16, i16)>) -> bool {

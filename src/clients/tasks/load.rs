@@ -216,7 +216,7 @@ impl LoadTaskRunner {
             let is_own = match ErrorCode::from_code(topic.error_code) {
                 ErrorCode::None => true,
                 ErrorCode::TopicAlreadyExists => demo::has_own_config(
-                    &self.send_request(demo::describe_configs_request(&topic.name)).await?,
+                    &self.send_request(demo::own_config_request(&topic.name)).await?,
                 )?,
                 _ => return None,
             };

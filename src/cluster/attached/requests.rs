@@ -3,19 +3,20 @@
 //! Not here: when they are sent (`poller`), and their responses (`remote_state`).
 
 use kafka_protocol::messages as m;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_producers_request::TopicRequest as ProducersOfTopic;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::StreamsGroupDescribeRequest;
+use kafkarium_protocol::requests::{
+    BROKER_RESOURCE, OffsetQuery, TOPIC_RESOURCE, describe_configs_request, list_offsets_request,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -25,17 +26,6 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 const TIMEOUT_MS: i32 = 5_000;
 /// The most partitions in a response to DescribeTopicPartitions (Kafka's default).
 const PARTITIONS_MAX: i32 = 2_000;
-
-/// ListOffsets' timestamps.
-pub(super) const LATEST: i64 = -1;
-pub(super) const EARLIEST: i64 = -2;
-/// The replica id in ListOffsets. A consumer gets the leader's high watermark, a debugging client
-/// the log end offset of any replica (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
-pub(super) const CONSUMER_REPLICA_ID: i32 = -1;
-pub(super) const DEBUGGING_REPLICA_ID: i32 = -2;
-/// Kafka's `ConfigResource.Type`.
-pub(super) const TOPIC_RESOURCE: i8 = 2;
-pub(super) const BROKER_RESOURCE: i8 = 4;
 
 /// Partitions by the names of their topics.
 pub(super) type PartitionsByTopic<'a> = BTreeMap<&'a str, Vec<i32>>;
@@ -53,17 +43,10 @@ pub(super) fn build_list_offsets(
     replica: i32,
     timestamp: i64,
 ) -> Request {
-    let topic = |(name, numbers): (&str, Vec<i32>)| {
-        let partition = |number| {
-            ListOffsetsPartition::default().with_partition_index(number).with_timestamp(timestamp)
-        };
-        let partitions = numbers.into_iter().map(partition).collect();
-        ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
-    };
-    let topics = partitions.into_iter().map(topic).collect();
-    Request::ListOffsets(
-        m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(replica)).with_topics(topics),
-    )
+    let queries = partitions.into_iter().flat_map(|(topic, numbers)| {
+        numbers.into_iter().map(move |number| OffsetQuery::new(topic, number, timestamp))
+    });
+    Request::ListOffsets(list_offsets_request(queries).with_replica_id(m::BrokerId(replica)))
 }
 
 /// The sizes of these logs, or of all; with none of them, the disks alone.
@@ -190,20 +173,10 @@ pub(super) fn build_describe_producers(topic: &str, partition: i32) -> Request {
     Request::DescribeProducers(m::DescribeProducersRequest::default().with_topics(vec![topic]))
 }
 
-fn build_describe_configs(kind: i8, names: impl Iterator<Item = String>) -> Request {
-    let resource = |name: String| {
-        let resource = DescribeConfigsResource::default().with_resource_type(kind);
-        resource.with_resource_name(StrBytes::from_string(name)).with_configuration_keys(None)
-    };
-    Request::DescribeConfigs(
-        m::DescribeConfigsRequest::default().with_resources(names.map(resource).collect()),
-    )
-}
-
 pub(super) fn build_describe_topic_configs(topics: &[String]) -> Request {
-    build_describe_configs(TOPIC_RESOURCE, topics.iter().cloned())
+    Request::DescribeConfigs(describe_configs_request(TOPIC_RESOURCE, topics, None))
 }
 
 pub(super) fn build_describe_broker_configs(broker: BrokerId) -> Request {
-    build_describe_configs(BROKER_RESOURCE, std::iter::once(broker.to_string()))
+    Request::DescribeConfigs(describe_configs_request(BROKER_RESOURCE, [broker.to_string()], None))
 }

@@ -2,7 +2,6 @@
 //! a real cluster, where the order is a matter of chance.
 
 use super::remote_state::PolledClusterState;
-use super::requests::TOPIC_RESOURCE;
 use super::tests::{FakeCluster, PollerHarness};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_configs_response::{
@@ -23,6 +22,7 @@ use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::TOPIC_RESOURCE;
 use kafkarium_view::assessment::assess;
 use kafkarium_view::cluster_api::ClusterReportScope;
 use std::collections::BTreeSet;

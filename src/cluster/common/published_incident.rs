@@ -7,14 +7,14 @@
 //!
 //! This is no security boundary: the page includes the solution, and any client can request it.
 
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::DescribeConfigsResponse;
 use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult,
 };
-use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafkarium_admin::str_bytes;
 use kafkarium_command::{BrokerCommand, Command};
 use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::requests::{GROUP_RESOURCE, describe_configs_request};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -25,8 +25,6 @@ pub const MEASUREMENTS: [Command; 2] =
     [Command::Broker(BrokerCommand::Metrics), Command::Broker(BrokerCommand::List)];
 
 const RESOURCE_NAME: &str = "__kafkarium_incident";
-/// Kafka's `ConfigResource.Type.GROUP`.
-const GROUP_RESOURCE: i8 = 32;
 
 /// An incident as its class gets it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,9 +42,11 @@ pub struct PublishedIncident {
 impl PublishedIncident {
     /// The request for it.
     pub fn request() -> Request {
-        let resource = DescribeConfigsResource::default().with_resource_type(GROUP_RESOURCE);
-        let resources = vec![resource.with_resource_name(str_bytes(RESOURCE_NAME))];
-        Request::DescribeConfigs(DescribeConfigsRequest::default().with_resources(resources))
+        Request::DescribeConfigs(describe_configs_request(
+            GROUP_RESOURCE,
+            [RESOURCE_NAME],
+            Some(&[]),
+        ))
     }
 
     /// Whether a request is that one.

@@ -19,9 +19,9 @@ use kafka_protocol::messages::offset_commit_request::{
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, EndTxnRequest,
-    FindCoordinatorRequest, GroupId, IncrementalAlterConfigsRequest, InitProducerIdRequest,
-    JoinGroupRequest, OffsetCommitRequest, ProduceRequest, SyncGroupRequest, TransactionalId,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, EndTxnRequest, GroupId,
+    IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, OffsetCommitRequest,
+    ProduceRequest, SyncGroupRequest, TransactionalId,
 };
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_protocol::batch::Batch;
@@ -30,21 +30,18 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::records::BatchBuilder;
+use kafkarium_protocol::requests::{
+    GROUP_KEY, TOPIC_RESOURCE, TRANSACTION_KEY, find_coordinator_request,
+};
 use std::fmt;
 
 /// The replicas of a topic that a user creates.
 pub const REPLICATION_FACTOR: i16 = 3;
 /// The timeout in requests, and of sessions and transactions, in milliseconds.
 const TIMEOUT_MS: i32 = 30_000;
-/// The resource types of the settings of a topic, and of brokers.
-pub(crate) const TOPIC_RESOURCE: i8 = 2;
-pub(crate) const BROKER_RESOURCE: i8 = 4;
 /// The operations of IncrementalAlterConfigs.
 const SET_OPERATION: i8 = 0;
 const DELETE_OPERATION: i8 = 1;
-/// The key types of FindCoordinator.
-pub(crate) const GROUP_KEY: i8 = 0;
-pub(crate) const TRANSACTION_KEY: i8 = 1;
 
 /// Something that a user does with a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantArray)]
@@ -180,13 +177,6 @@ pub(crate) fn alter_config_request(
         .with_resource_name(to_str_bytes(resource))
         .with_configs(vec![setting]);
     IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
-}
-
-/// Asks for the coordinator of a key, which also creates the coordinators' topic.
-pub(crate) fn find_coordinator_request(key_type: i8, key: &str) -> FindCoordinatorRequest {
-    FindCoordinatorRequest::default()
-        .with_key_type(key_type)
-        .with_coordinator_keys(vec![to_str_bytes(key)])
 }
 
 /// Commits offset 0 in the first partition of a topic, for a group without members.

@@ -4,7 +4,6 @@
 //! As in Kafka, a broker describes only itself, and clients send the request to that broker. There
 //! are no loggers, so their list is empty.
 
-use super::list_config_resources::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::image::MetadataImage;
@@ -19,6 +18,10 @@ use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{
+    BROKER_LOGGER_RESOURCE, BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE,
+    TOPIC_RESOURCE,
+};
 use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
@@ -75,10 +78,10 @@ fn resource_config_entries(
 ) -> Result<Vec<ConfigEntry>, (ErrorCode, String)> {
     let name = resource.resource_name.as_str();
     match resource.resource_type {
-        TOPIC if name.is_empty() => {
+        TOPIC_RESOURCE if name.is_empty() => {
             Err((ErrorCode::InvalidRequest, "Topic name must not be empty".to_owned()))
         }
-        TOPIC => {
+        TOPIC_RESOURCE => {
             topic_names::validate_name(name)
                 .map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
             if !image.topic_ids.contains_key(name) {
@@ -93,33 +96,33 @@ fn resource_config_entries(
                 .unwrap_or_default();
             Ok(config_entries::topic_entries(image, config, Some(broker), &own))
         }
-        BROKER if name.is_empty() => Ok(config_entries::cluster_entries(image)),
-        BROKER if name == broker.to_string() => {
+        BROKER_RESOURCE if name.is_empty() => Ok(config_entries::cluster_entries(image)),
+        BROKER_RESOURCE if name == broker.to_string() => {
             Ok(config_entries::broker_entries(image, config, broker))
         }
-        BROKER => {
+        BROKER_RESOURCE => {
             let message = format!(
                 "Unexpected broker id, expected {broker} or empty string, but received {name}"
             );
             Err((ErrorCode::InvalidRequest, message))
         }
-        BROKER_LOGGER if name.is_empty() => {
+        BROKER_LOGGER_RESOURCE if name.is_empty() => {
             Err((ErrorCode::InvalidRequest, "Broker id must not be empty".to_owned()))
         }
-        BROKER_LOGGER if name == broker.to_string() => Ok(Vec::new()),
-        BROKER_LOGGER => {
+        BROKER_LOGGER_RESOURCE if name == broker.to_string() => Ok(Vec::new()),
+        BROKER_LOGGER_RESOURCE => {
             let message = format!("Unexpected broker id, expected {broker} but received {name}");
             Err((ErrorCode::InvalidRequest, message))
         }
-        GROUP if name.is_empty() => {
+        GROUP_RESOURCE if name.is_empty() => {
             Err((ErrorCode::InvalidRequest, "Group name must not be empty".to_owned()))
         }
-        GROUP => Ok(config_entries::group_entries(image, config, name)),
-        CLIENT_METRICS if name.is_empty() => Err((
+        GROUP_RESOURCE => Ok(config_entries::group_entries(image, config, name)),
+        CLIENT_METRICS_RESOURCE if name.is_empty() => Err((
             ErrorCode::InvalidRequest,
             "Client metrics subscription name must not be empty".to_owned(),
         )),
-        CLIENT_METRICS => Ok(config_entries::client_metrics_entries(image, name)),
+        CLIENT_METRICS_RESOURCE => Ok(config_entries::client_metrics_entries(image, name)),
         other => Err((ErrorCode::InvalidRequest, format!("Unsupported resource type: {other}"))),
     }
 }

@@ -20,13 +20,8 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 
-/// The kind of key that is a group's name.
-pub(crate) const GROUP_KEY: i8 = 0;
-/// The kind of key that is a transactional id.
-pub(crate) const TRANSACTION_KEY: i8 = 1;
-/// The kind of key that is a share partition.
-pub(crate) const SHARE_KEY: i8 = 2;
 /// The first version with several keys.
 pub(crate) const BATCHED_KEYS_FROM: i16 = 4;
 

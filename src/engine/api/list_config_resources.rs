@@ -9,14 +9,18 @@ use kafka_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesRe
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::requests::{
+    BROKER_LOGGER_RESOURCE, BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE,
+    TOPIC_RESOURCE,
+};
 
-// The values of Kafka's `ConfigResource.Type`.
-pub(super) const TOPIC: i8 = 2;
-pub(super) const BROKER: i8 = 4;
-pub(super) const BROKER_LOGGER: i8 = 8;
-pub(super) const CLIENT_METRICS: i8 = 16;
-pub(super) const GROUP: i8 = 32;
-const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
+const KINDS: [i8; 5] = [
+    TOPIC_RESOURCE,
+    BROKER_RESOURCE,
+    BROKER_LOGGER_RESOURCE,
+    CLIENT_METRICS_RESOURCE,
+    GROUP_RESOURCE,
+];
 
 impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
     /// Lists the configurable resources of the requested types, or of all types if none is named.
@@ -26,7 +30,7 @@ impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
         request: &Self,
     ) -> Response {
         let kinds = match &request.resource_types[..] {
-            _ if header.version == 0 => &[CLIENT_METRICS][..],
+            _ if header.version == 0 => &[CLIENT_METRICS_RESOURCE][..],
             [] => &KINDS,
             requested => requested,
         };
@@ -39,16 +43,18 @@ impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
         let mut resources = Vec::new();
         for kind in KINDS.into_iter().filter(|kind| kinds.contains(kind)) {
             match kind {
-                TOPIC => resources
+                TOPIC_RESOURCE => resources
                     .extend(image.topic_ids.keys().map(|name| resource(kind, name.clone()))),
-                BROKER | BROKER_LOGGER => {
+                BROKER_RESOURCE | BROKER_LOGGER_RESOURCE => {
                     resources.extend(image.brokers.keys().map(|id| resource(kind, id.to_string())));
                 }
-                GROUP => resources.extend(image.configs.keys().filter_map(|owner| match owner {
-                    ImageResource::Group(name) => Some(resource(kind, name.clone())),
-                    _ => None,
-                })),
-                CLIENT_METRICS => {
+                GROUP_RESOURCE => {
+                    resources.extend(image.configs.keys().filter_map(|owner| match owner {
+                        ImageResource::Group(name) => Some(resource(kind, name.clone())),
+                        _ => None,
+                    }))
+                }
+                CLIENT_METRICS_RESOURCE => {
                     resources.extend(
                         subscriptions::subscription_names(image)
                             .into_iter()

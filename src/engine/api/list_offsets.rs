@@ -19,17 +19,14 @@ use kafka_protocol::messages::list_offsets_response::{
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::requests::{
+    DEBUGGING_REPLICA_ID, EARLIEST_LOCAL_TIMESTAMP, EARLIEST_TIMESTAMP, LATEST_TIMESTAMP,
+};
 use std::collections::BTreeSet;
 
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
-const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
-/// The `replica_id` of tools that read from any replica
-/// (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
-const DEBUGGING_REPLICA: i32 = -2;
 
 /// An offset with its timestamp and leader epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,17 +118,17 @@ pub(crate) fn is_valid_isolation_level(level: i8) -> bool {
 /// The first version that supports a special timestamp, if it is one.
 fn min_version_for(timestamp: i64) -> Option<i16> {
     match timestamp {
-        LATEST | EARLIEST | 0.. => Some(1),
+        LATEST_TIMESTAMP | EARLIEST_TIMESTAMP | 0.. => Some(1),
         MAX_TIMESTAMP => Some(7),
-        EARLIEST_LOCAL => Some(8),
+        EARLIEST_LOCAL_TIMESTAMP => Some(8),
         LATEST_TIERED => Some(9),
         EARLIEST_PENDING_UPLOAD => Some(11),
         _ => None,
     }
 }
 
-/// Finds a partition's offset for a timestamp, or for a special value such as `LATEST`; `None` if
-/// no record matches (`Partition.fetchOffsetForTimestamp`).
+/// Finds a partition's offset for a timestamp, or for a special value such as `LATEST_TIMESTAMP`;
+/// `None` if no record matches (`Partition.fetchOffsetForTimestamp`).
 fn list_offset(
     replicas: &ReplicaManager,
     cx: &mut Ctx,
@@ -145,7 +142,7 @@ fn list_offset(
         return Err(ErrorCode::UnsupportedVersion);
     }
 
-    let is_debugging = request.replica_id.0 == DEBUGGING_REPLICA;
+    let is_debugging = request.replica_id.0 == DEBUGGING_REPLICA_ID;
     let access =
         if is_debugging { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
     let replica = replicas.find_serving_replica(env, id, requested.current_leader_epoch, access)?;
@@ -160,13 +157,13 @@ fn list_offset(
         if version >= 5 { ErrorCode::OffsetNotAvailable } else { ErrorCode::LeaderNotAvailable };
 
     match requested.timestamp {
-        LATEST if is_behind => Err(not_yet),
-        LATEST => Ok(Some(ListedOffset {
+        LATEST_TIMESTAMP if is_behind => Err(not_yet),
+        LATEST_TIMESTAMP => Ok(Some(ListedOffset {
             timestamp: -1,
             offset: visible_end,
             leader_epoch: replica.log.last_epoch().unwrap_or(-1),
         })),
-        EARLIEST | EARLIEST_LOCAL => {
+        EARLIEST_TIMESTAMP | EARLIEST_LOCAL_TIMESTAMP => {
             let offset = replica.log.start_offset();
             Ok(Some(ListedOffset {
                 timestamp: -1,

@@ -14,12 +14,10 @@ use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{AdminRequest, Request, Response};
 use kafkarium_protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
+use kafkarium_protocol::requests::BROKER_RESOURCE;
 
 /// Replaces a secret, as in Kafka's own logs (`Password.HIDDEN`).
 pub const HIDDEN_VALUE: &str = "[hidden]";
-
-/// A broker's resource type in requests about configurations (`ConfigResource.Type.BROKER`).
-const BROKER: i8 = 4;
 
 /// Whether a broker's configuration of this name is a secret.
 pub fn is_secret(name: &str) -> bool {
@@ -33,7 +31,7 @@ pub fn is_secret(name: &str) -> bool {
 /// The request without the secrets in it; `None` if there are none.
 pub fn strip_secrets(request: &Request) -> Option<Request> {
     let hide = |resource: i8, name: &str, value: &mut Option<StrBytes>| {
-        let is_exposed = resource == BROKER
+        let is_exposed = resource == BROKER_RESOURCE
             && value.as_deref().is_some_and(|value| value != HIDDEN_VALUE)
             && is_secret(name);
         if is_exposed {
@@ -233,10 +231,16 @@ mod tests {
                 IncrementalAlterConfigsRequest::default().with_resources(vec![resource]),
             )
         };
-        let given = request(BROKER, "ssl.key.password", "hunter2");
-        assert_eq!(strip_secrets(&given), Some(request(BROKER, "ssl.key.password", HIDDEN_VALUE)));
-        assert_eq!(strip_secrets(&request(BROKER, "ssl.key.password", HIDDEN_VALUE)), None);
-        assert_eq!(strip_secrets(&request(BROKER, "log.retention.ms", "1")), None);
+        let given = request(BROKER_RESOURCE, "ssl.key.password", "hunter2");
+        assert_eq!(
+            strip_secrets(&given),
+            Some(request(BROKER_RESOURCE, "ssl.key.password", HIDDEN_VALUE))
+        );
+        assert_eq!(
+            strip_secrets(&request(BROKER_RESOURCE, "ssl.key.password", HIDDEN_VALUE)),
+            None
+        );
+        assert_eq!(strip_secrets(&request(BROKER_RESOURCE, "log.retention.ms", "1")), None);
         assert_eq!(strip_secrets(&request(2, "retention.ms", "1")), None);
     }
 }

@@ -9,7 +9,8 @@
 //! people. [`topic_ids`] and [`newer_versions`] have versions that `kafka-protocol` does not
 //! support. [`sasl`] has what both sides of a login compute, [`throttle`] where a response says how
 //! long to wait. [`telemetry`] reads what clients measure, and [`varint`] numbers of variable
-//! length. [`topic_names`] has the rules for the names of topics.
+//! length. [`topic_names`] has the rules for the names of topics, and [`requests`] builds the
+//! requests that many clients send.
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -27,6 +28,7 @@ pub mod messages;
 pub mod newer_versions;
 pub mod peer;
 pub mod records;
+pub mod requests;
 pub mod response_errors;
 pub mod sasl;
 pub mod schema;

@@ -19,6 +19,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::messages::ProduceResponse;
 use kafkarium_protocol::records::{self, Record};
+use kafkarium_protocol::requests::LATEST_TIMESTAMP;
 use kafkarium_protocol::topic_names::validate_name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -483,8 +484,6 @@ impl Traffic {
     /// Detects a reset to the latest offset: the service asks for the end of an input partition
     /// without a commit, and then fetches past its first record.
     fn record_reset(&mut self, intercepted: &InterceptedRequest) {
-        const LATEST_TIMESTAMP: i64 = -1;
-
         match intercepted.request {
             Request::ListOffsets(request) => {
                 for topic in &request.topics {

@@ -25,6 +25,7 @@ use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscripti
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, streams};
+use kafkarium_protocol::requests::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How older brokers report a group that does not exist.
@@ -317,7 +318,7 @@ fn fetch_progress(
     for &topic in subscribed.union(&committed) {
         // The end of a deleted topic is unknown: the rest is still useful.
         let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
-        let latest = topics::list_offsets(&found, topics::LATEST, transport).offsets;
+        let latest = topics::list_offsets(&found, LATEST_TIMESTAMP, transport).offsets;
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
         if !subscribed.contains(topic) || group.protocol_type == SHARE_GROUP_TYPE {
             continue;
@@ -330,7 +331,7 @@ fn fetch_progress(
             continue;
         }
 
-        let starts = topics::list_offsets(&found, topics::EARLIEST, transport).offsets;
+        let starts = topics::list_offsets(&found, EARLIEST_TIMESTAMP, transport).offsets;
         for at in unassigned {
             let records = starts.get(&at.1).zip(ends.get(&at)).map(|(start, end)| *start..*end);
             if LagWithoutCommit::of(records, || None) == LagWithoutCommit::Unknown {

@@ -7,18 +7,17 @@ use super::super::{Transport, fetch_metadata, topics};
 use super::description::{CONSUMER, MemberDescription};
 use super::listed_group::{GroupActivity, ListedGroup, TotalLag};
 use super::{OffsetsByPartition, describe, fetch_committed, share_groups, to_group_id};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use crate::leader_offsets::LeaderOffsetQueries;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    BrokerId as WireBrokerId, ConsumerGroupDescribeRequest, DescribeGroupsRequest,
-    ListOffsetsRequest, OffsetFetchRequest,
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, OffsetFetchRequest,
 };
 use kafkarium_base::groups::{LagWithoutCommit, NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, lag};
-use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::{ClientRequestError, DestinationBroker};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, OffsetQuery};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most groups in one request.
@@ -76,10 +75,10 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
     let uncommitted = found.partitions_without_commit(groups, &all_topics);
     let committed = found.offsets.values().flat_map(BTreeMap::keys);
     let read = committed.chain(uncommitted.values().flatten()).collect();
-    let ends = fetch_log_offsets(&read, &all_topics, topics::LATEST, transport);
+    let ends = fetch_log_offsets(&read, &all_topics, LATEST_TIMESTAMP, transport);
 
     let written = uncommitted.values().flatten().filter(|at| ends.get(*at) > Some(&0)).collect();
-    let starts = fetch_log_offsets(&written, &all_topics, topics::EARLIEST, transport);
+    let starts = fetch_log_offsets(&written, &all_topics, EARLIEST_TIMESTAMP, transport);
     let may_be_unread = |at: &(String, i32)| {
         let records = ends.get(at).map(|end| starts.get(at).copied().unwrap_or(0)..*end);
         // A client cannot find out where a consumer has begun.
@@ -156,7 +155,7 @@ impl Measurements {
         {
             let read = offsets.starts.keys().collect();
             let all_topics = fetch_all_topics(transport);
-            let ends = fetch_log_offsets(&read, &all_topics, topics::LATEST, transport);
+            let ends = fetch_log_offsets(&read, &all_topics, LATEST_TIMESTAMP, transport);
             let lags = offsets.starts.keys().map(|partition| offsets.lag(partition, &ends));
             self.lags.insert(name.clone(), TotalLag::of(lags.map(|lag| lag?.try_into().ok())));
         }
@@ -261,44 +260,20 @@ fn fetch_log_offsets(
     timestamp: i64,
     transport: &mut dyn Transport,
 ) -> OffsetsByPartition {
-    let mut by_leader: BTreeMap<BrokerId, BTreeMap<String, Vec<ListOffsetsPartition>>> =
-        BTreeMap::new();
+    let mut queries = LeaderOffsetQueries::default();
     for topic in all_topics {
         for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
             let key = (topics::topic_name_of(topic), partition.partition_index);
-            if wanted.contains(&key) {
-                let part = ListOffsetsPartition::default()
-                    .with_partition_index(key.1)
-                    .with_timestamp(timestamp);
-                by_leader
-                    .entry(BrokerId(partition.leader_id.0))
-                    .or_default()
-                    .entry(key.0)
-                    .or_default()
-                    .push(part);
+            if let Some((name, number)) = wanted.get(&key) {
+                queries.add(partition.leader_id.into(), OffsetQuery::new(name, *number, timestamp));
             }
         }
     }
 
-    let mut requests = Vec::new();
-    for (leader, topics) in by_leader {
-        let topic = |(name, parts): (String, _)| {
-            ListOffsetsTopic::default().with_name(to_topic_name(&name)).with_partitions(parts)
-        };
-        let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1));
-        let request =
-            Request::ListOffsets(request.with_topics(topics.into_iter().map(topic).collect()));
-        requests.push((leader, request));
-    }
-
     let mut offsets = OffsetsByPartition::new();
-    for (_, result) in transport.send_all_best_effort(requests) {
-        let Ok(Response::ListOffsets(response)) = result else { continue };
-        for topic in &response.topics {
-            let answered = topic.partitions.iter().filter(|part| part.error_code == 0);
-            offsets.extend(
-                answered.map(|part| ((topic.name.to_string(), part.partition_index), part.offset)),
-            );
+    for (partition, result) in queries.send(transport) {
+        if let Ok(offset) = result {
+            offsets.insert((partition.topic, partition.partition), offset);
         }
     }
     offsets

@@ -26,12 +26,13 @@ use kafka_protocol::messages::offset_commit_request::{
 };
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
-    DeleteGroupsRequest, FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest,
+    DeleteGroupsRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{GROUP_KEY, find_coordinator_request};
 use std::collections::BTreeMap;
 use topic_lock::MemberIdAndGeneration;
 
@@ -45,7 +46,7 @@ pub(crate) fn find_coordinator(
     group: &str,
     transport: &mut dyn Transport,
 ) -> Result<BrokerId, AdminError> {
-    let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
+    let request = find_coordinator_request(GROUP_KEY, group);
     let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response
         .coordinators

@@ -14,14 +14,13 @@ use super::super::{
     AdminError, Transport, configs, fetch_metadata, partitions, send_request, unpack_response,
     with_retries,
 };
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, MetadataResponse};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{DescribeConfigsResponse, MetadataResponse};
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::values::{KeyValueArg, join_ids};
 use kafkarium_command::{ConfigResourceArg, PartitionArg};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{BROKER_RESOURCE, TOPIC_RESOURCE, describe_configs_request};
 use std::collections::{BTreeMap, BTreeSet};
 
 const RATE_CONFIGS: [&str; 2] =
@@ -173,7 +172,7 @@ pub(super) fn set(
 
     let names: Vec<String> = topics.keys().map(|topic| (*topic).to_owned()).collect();
     let topic_overrides = fetch_dynamic_configs(
-        (configs::TOPIC, &names),
+        (TOPIC_RESOURCE, &names),
         &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
         DestinationBroker::Any,
         transport,
@@ -253,7 +252,8 @@ fn fetch_rates(
 ) -> Vec<(BrokerId, Result<DynamicConfigs, AdminError>)> {
     let mut requests = Vec::new();
     for broker in brokers {
-        let request = describe_request((configs::BROKER, &[broker.to_string()]), &RATE_CONFIGS);
+        let request =
+            describe_configs_request(BROKER_RESOURCE, [broker.to_string()], Some(&RATE_CONFIGS));
         requests.push((broker, Request::DescribeConfigs(request)));
     }
 
@@ -269,29 +269,14 @@ fn fetch_rates(
 }
 
 fn fetch_dynamic_configs(
-    resources: (i8, &[String]),
+    (kind, names): (i8, &[String]),
     keys: &[&str],
     to: DestinationBroker,
     transport: &mut dyn Transport,
 ) -> Result<DynamicConfigs, AdminError> {
-    let response =
-        send_request!(transport, to, DescribeConfigs, describe_request(resources, keys))?;
+    let request = describe_configs_request(kind, names, Some(keys));
+    let response = send_request!(transport, to, DescribeConfigs, request)?;
     Ok(read_dynamic_configs(&response, keys))
-}
-
-fn describe_request((kind, names): (i8, &[String]), keys: &[&str]) -> DescribeConfigsRequest {
-    let text = |text: &str| StrBytes::from_string(text.to_owned());
-    DescribeConfigsRequest::default().with_resources(
-        names
-            .iter()
-            .map(|name| {
-                let resource = DescribeConfigsResource::default()
-                    .with_resource_type(kind)
-                    .with_resource_name(text(name));
-                resource.with_configuration_keys(Some(keys.iter().map(|key| text(key)).collect()))
-            })
-            .collect(),
-    )
 }
 
 fn read_dynamic_configs(response: &DescribeConfigsResponse, keys: &[&str]) -> DynamicConfigs {
@@ -341,7 +326,7 @@ fn fetch_throttled_topics(
     let mut all = BTreeSet::new();
     for names in names.chunks(TOPICS_PER_REQUEST) {
         for (topic, _, value) in fetch_dynamic_configs(
-            (configs::TOPIC, names),
+            (TOPIC_RESOURCE, names),
             &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
             DestinationBroker::Any,
             transport,

@@ -10,11 +10,8 @@ use super::{
 };
 use bytes::Bytes;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
-use kafka_protocol::messages::{
-    CreateTopicsRequest, ListOffsetsRequest, MetadataRequest, TopicName,
-};
+use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
@@ -26,6 +23,7 @@ use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{LATEST_TIMESTAMP, OffsetQuery, list_offsets_request};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -142,7 +140,6 @@ fn ensure_topic(config: &ConnectionConfig, replicas: i16) -> Result<(), String> 
 /// that takes a moment, in which a consumer would reach the end too early, and in which the leader
 /// lists no latest offset (KIP-207).
 fn check_high_watermark(config: &ConnectionConfig) -> Result<(), String> {
-    const LATEST: i64 = -1;
     let mut transport =
         TcpTransport::from_config(config.clone()).map_err(|error| error.to_string())?;
     let name = || TopicName(StrBytes::from_static_str(SCHEMAS_TOPIC));
@@ -164,11 +161,7 @@ fn check_high_watermark(config: &ConnectionConfig) -> Result<(), String> {
         .filter(|leader| *leader >= 0)
         .ok_or("it has no leader")?;
 
-    let topic = ListOffsetsTopic::default()
-        .with_name(name())
-        .with_partitions(vec![ListOffsetsPartition::default().with_timestamp(LATEST)]);
-    let request =
-        ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
+    let request = list_offsets_request([OffsetQuery::new(SCHEMAS_TOPIC, 0, LATEST_TIMESTAMP)]);
     let Response::ListOffsets(offsets) = transport
         .send(DestinationBroker::Broker(BrokerId(leader)), Request::ListOffsets(request))?
     else {

@@ -11,12 +11,11 @@ mod placement;
 
 use crate::any_consumer::AnyConsumer;
 use bytes::Bytes;
+use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
-use kafka_protocol::messages::{CreateTopicsRequest, DescribeConfigsRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::prng::Prng;
@@ -29,6 +28,7 @@ use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::values::{RateTimeUnit, RecordRate};
 use kafkarium_command::{DEMO_TOPICS as TOPICS, DisplayRecord};
 use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::requests::{TOPIC_RESOURCE, describe_configs_request};
 use kafkarium_view::ledger::TAG_HEADER;
 
 /// Its first rate, over all topics.
@@ -48,8 +48,6 @@ const LARGE_TOPIC_CONFIGS: [(&str, u64); 2] =
     [("retention.bytes", 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
 /// All settings by which its topics are recognised.
 const KNOWN_TOPIC_CONFIGS: [[(&str, u64); 2]; 2] = [LIVE_TOPIC_CONFIGS, LARGE_TOPIC_CONFIGS];
-/// Kafka's `ConfigResource.Type.TOPIC`.
-const TOPIC_RESOURCE: i8 = 2;
 /// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about
 /// 30 MB a minute.
 const SIM_RETENTION_MS: u64 = 90_000;
@@ -204,14 +202,8 @@ fn create_topics_with_configs(configs: &[(&'static str, u64)]) -> CreateTopicsRe
 }
 
 /// The request for [`has_own_config`].
-pub fn describe_configs_request(topic: &StrBytes) -> Request {
-    let resource = DescribeConfigsResource::default()
-        .with_resource_type(TOPIC_RESOURCE)
-        .with_resource_name(topic.clone());
-    Request::DescribeConfigs(
-        DescribeConfigsRequest::default()
-            .with_resources(vec![resource.with_configuration_keys(None)]),
-    )
+pub fn own_config_request(topic: &str) -> Request {
+    Request::DescribeConfigs(describe_configs_request(TOPIC_RESOURCE, [topic], None))
 }
 
 /// Whether a topic has one of the workload's settings; `None` if the response is an error.

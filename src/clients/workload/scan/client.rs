@@ -6,10 +6,7 @@
 
 use super::{PartitionScan, ScanIsolation, ScanRequest, TopicScan};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{
-    BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest, ListOffsetsResponse,
-};
+use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsResponse};
 use kafkarium_client::ReadApi;
 use kafkarium_client::consumer::empty_fetches::{
     EmptyFetches, REMOTE_MAX_WAIT_MS, is_conclusively_empty,
@@ -24,6 +21,7 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{OffsetQuery, list_offsets_request};
 use kafkarium_view::{TailDirection, TailTopicState, TailUpdate};
 use std::collections::BTreeMap;
 
@@ -179,7 +177,7 @@ impl TopicScanClient {
             let asked = lookups
                 .iter()
                 .map(|(partition, at)| (partition.number(), ScanRequest::ListOffsets(*at)));
-            return Some((self.list_offsets_request(&lookups), asked.collect()));
+            return Some((self.lookup_request(&lookups), asked.collect()));
         }
 
         let (.., isolation) = *fetches.first()?;
@@ -190,22 +188,14 @@ impl TopicScanClient {
         Some((self.fetch_request(&fetches, isolation, has_backlog), asked.collect()))
     }
 
-    fn list_offsets_request(&self, lookups: &[(&PartitionScan, i64)]) -> Request {
-        let parts = lookups.iter().map(|(partition, timestamp_ms)| {
-            ListOffsetsPartition::default()
-                .with_partition_index(partition.number())
-                .with_current_leader_epoch(self.metadata.leader_epoch(&partition.name))
-                .with_timestamp(*timestamp_ms)
+    fn lookup_request(&self, lookups: &[(&PartitionScan, i64)]) -> Request {
+        let queries = lookups.iter().map(|(partition, timestamp_ms)| OffsetQuery {
+            topic: &self.scan.request.topic,
+            partition: partition.number(),
+            timestamp: *timestamp_ms,
+            leader_epoch: self.metadata.leader_epoch(&partition.name),
         });
-
-        let topic = ListOffsetsTopic::default()
-            .with_name(to_topic_name(&self.scan.request.topic))
-            .with_partitions(parts.collect());
-        Request::ListOffsets(
-            ListOffsetsRequest::default()
-                .with_replica_id(WireBrokerId(-1))
-                .with_topics(vec![topic]),
-        )
+        Request::ListOffsets(list_offsets_request(queries))
     }
 
     /// A fetch of each partition from its offset. With `has_backlog` the broker answers at once,

@@ -5,9 +5,7 @@
 
 use super::ScanItem;
 use bytes::Buf;
-use kafkarium_client::consumer::empty_fetches::{
-    EARLIEST_LOCAL_TIMESTAMP, EmptyFetches, unparsable_batch_error,
-};
+use kafkarium_client::consumer::empty_fetches::{EmptyFetches, unparsable_batch_error};
 use kafkarium_client::consumer::last_records::visible_batches;
 use kafkarium_client::consumer::{ConsumerRecord, ReadGap};
 use kafkarium_client::metadata::TopicPartition;
@@ -16,13 +14,13 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::FetchReplyPartition;
 use kafkarium_protocol::records::{self, Record};
+use kafkarium_protocol::requests::{
+    EARLIEST_LOCAL_TIMESTAMP, EARLIEST_TIMESTAMP, LATEST_TIMESTAMP,
+};
 use kafkarium_view::{TailDirection, TailStart, TopicTailRequest, TransactionMarker};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
-/// The timestamps with which ListOffsets asks for the ends of a log.
-const EARLIEST_TIMESTAMP: i64 = -2;
-const LATEST_TIMESTAMP: i64 = -1;
 /// The offsets of the first backward fetch.
 const INITIAL_SPAN: i64 = 128;
 

@@ -1,9 +1,7 @@
 //! Builds the request of each poll, from what is in view.
 
 use super::super::remote_state::DescribedGroupType;
-use super::super::requests::{
-    self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic,
-};
+use super::super::requests::{self, PartitionsByTopic};
 use super::poll_kind::PollKind;
 use super::{
     ClusterPoller, DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, TRANSACTIONS_TOPIC,
@@ -13,6 +11,9 @@ use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::requests::{
+    CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP, LATEST_TIMESTAMP,
+};
 use kafkarium_view::AttachedClusterDataKind;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -117,10 +118,10 @@ impl ClusterPoller {
 
             PollKind::HighWatermarks(broker) => {
                 let led = self.led_partitions_in_scope(broker);
-                build_offsets_poll(broker, led, CONSUMER_REPLICA_ID, LATEST)?
+                build_offsets_poll(broker, led, CONSUMER_REPLICA_ID, LATEST_TIMESTAMP)?
             }
-            PollKind::EndOffsets(broker) => replica_offsets(broker, LATEST)?,
-            PollKind::StartOffsets(broker) => replica_offsets(broker, EARLIEST)?,
+            PollKind::EndOffsets(broker) => replica_offsets(broker, LATEST_TIMESTAMP)?,
+            PollKind::StartOffsets(broker) => replica_offsets(broker, EARLIEST_TIMESTAMP)?,
             PollKind::LogDirs(broker) => {
                 let is_large = self.partition_count() > FULL_POLL_PARTITIONS_MAX;
                 let partitions = is_large.then(|| self.hosted_partitions_in_view(broker));

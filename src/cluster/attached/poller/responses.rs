@@ -1,7 +1,6 @@
 //! Passes the response of each poll to the state of the cluster.
 
 use super::super::remote_state::{PolledBroker, denies_controller};
-use super::super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST};
 use super::poll_kind::PollKind;
 use super::{ClusterPoller, GROUPS_TOPIC, InFlightClusterPoll};
 use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
@@ -11,6 +10,9 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{
+    CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP, LATEST_TIMESTAMP,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -184,7 +186,7 @@ impl ClusterPoller {
                 self.remote.on_list_offsets(
                     now_ms,
                     broker,
-                    (CONSUMER_REPLICA_ID, LATEST),
+                    (CONSUMER_REPLICA_ID, LATEST_TIMESTAMP),
                     response,
                 );
             }
@@ -192,7 +194,7 @@ impl ClusterPoller {
                 self.remote.on_list_offsets(
                     now_ms,
                     broker,
-                    (DEBUGGING_REPLICA_ID, LATEST),
+                    (DEBUGGING_REPLICA_ID, LATEST_TIMESTAMP),
                     response,
                 );
             }
@@ -200,7 +202,7 @@ impl ClusterPoller {
                 self.remote.on_list_offsets(
                     now_ms,
                     broker,
-                    (DEBUGGING_REPLICA_ID, EARLIEST),
+                    (DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP),
                     response,
                 );
             }

@@ -1,6 +1,5 @@
 //! Settings with their sources.
 
-use super::super::requests::TOPIC_RESOURCE;
 use super::PolledClusterState;
 use kafka_protocol::messages::DescribeConfigsResponse;
 use kafka_protocol::messages::describe_configs_response::{
@@ -13,6 +12,7 @@ use kafkarium_base::config_table;
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::requests::TOPIC_RESOURCE;
 use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, TopicConfigSourceView};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};

@@ -17,12 +17,11 @@ mod transactions;
 
 pub(super) use configs::MIN_ISR;
 pub(super) use groups::{AttachedClusterGroup, DescribedGroupType};
+use kafkarium_protocol::requests::{DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP};
 pub(super) use metadata::MetadataComparison;
 use quorum::ControllerOutage;
 pub(super) use quorum::{ABSENT_MS, PolledQuorum, denies_controller};
 use reassignments::UnconfirmedReassignments;
-
-use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
 
 use kafka_protocol::messages as m;
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource, is_authorization_error};
@@ -297,7 +296,7 @@ impl PolledClusterState {
                     ErrorCode::None => {
                         self.has_follower_responded |= !leads && replica == DEBUGGING_REPLICA_ID;
                         match (replica, timestamp) {
-                            (DEBUGGING_REPLICA_ID, EARLIEST) => {
+                            (DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP) => {
                                 self.replica_log_mut(broker, id).log_start = Some(reported.offset)
                             }
                             (DEBUGGING_REPLICA_ID, _) => {
@@ -784,13 +783,13 @@ impl PolledClusterState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::requests::TOPIC_RESOURCE;
     use kafka_protocol::messages::describe_configs_response::DescribeConfigsResult;
     use kafka_protocol::messages::list_offsets_response::{
         ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
     };
     use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
     use kafka_protocol::protocol::StrBytes;
+    use kafkarium_protocol::requests::TOPIC_RESOURCE;
 
     /// Answers the requests for the metadata, the settings and the offsets of one topic.
     fn respond(state: &mut PolledClusterState, name: &'static str, error: ErrorCode) {
@@ -812,7 +811,7 @@ mod tests {
             .with_name(m::TopicName(name))
             .with_partitions(vec![partition]);
         let offsets = m::ListOffsetsResponse::default().with_topics(vec![topic]);
-        state.on_list_offsets(0, BrokerId(1), (DEBUGGING_REPLICA_ID, EARLIEST), &offsets);
+        state.on_list_offsets(0, BrokerId(1), (DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP), &offsets);
     }
 
     #[test]

@@ -10,9 +10,7 @@ use kafka_protocol::messages::offset_commit_request::{
 use kafka_protocol::messages::offset_delete_request::{
     OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
-use kafka_protocol::messages::{
-    FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetDeleteRequest,
-};
+use kafka_protocol::messages::{GroupId, OffsetCommitRequest, OffsetDeleteRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
@@ -26,6 +24,7 @@ use kafkarium_client::{
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{GROUP_KEY, find_coordinator_request};
 use std::collections::BTreeMap;
 
 /// A client repeats an unanswered request after this time, in milliseconds.
@@ -71,8 +70,7 @@ impl SimNonTransactionalCommitter {
         let (to, request) = match self.coordinator {
             Some(coordinator) => (DestinationBroker::Broker(coordinator), pending.clone()),
             None => {
-                let keys = vec![StrBytes::from_static_str(RANDOM_COMMITS_GROUP)];
-                let request = FindCoordinatorRequest::default().with_coordinator_keys(keys);
+                let request = find_coordinator_request(GROUP_KEY, RANDOM_COMMITS_GROUP);
                 (DestinationBroker::Any, Request::FindCoordinator(request))
             }
         };

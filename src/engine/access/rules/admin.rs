@@ -13,12 +13,9 @@ use kafkarium_base::acl::Operation::{
     self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs,
 };
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::requests::{GROUP_RESOURCE, TOPIC_RESOURCE};
 
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
-
-/// Types of `ConfigResource`; all others concern brokers.
-const TOPIC: i8 = 2;
-const GROUP: i8 = 32;
 
 impl AuthorizableRequest for m::CreateTopicsRequest {
     type Response = m::CreateTopicsResponse;
@@ -157,8 +154,13 @@ fn config_authorization_error(
     name: &str,
 ) -> Option<ErrorCode> {
     let (is_allowed, error) = match kind {
-        TOPIC => (rights.allows_topic(operation, name), ErrorCode::TopicAuthorizationFailed),
-        GROUP => (rights.allows_group(operation, name), ErrorCode::GroupAuthorizationFailed),
+        TOPIC_RESOURCE => {
+            (rights.allows_topic(operation, name), ErrorCode::TopicAuthorizationFailed)
+        }
+        GROUP_RESOURCE => {
+            (rights.allows_group(operation, name), ErrorCode::GroupAuthorizationFailed)
+        }
+        // All other resource types concern brokers.
         _ => (rights.allows_cluster(operation), ErrorCode::ClusterAuthorizationFailed),
     };
     (!is_allowed).then_some(error)

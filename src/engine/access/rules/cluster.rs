@@ -3,7 +3,7 @@
 use super::topics::filter_cluster_operations;
 use super::{AuthorizableRequest, Authorizer, AuthzResult};
 use crate::api::admin_handler::ToErrorResponse;
-use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
+use crate::api::find_coordinator::BATCHED_KEYS_FROM;
 use crate::api::{alter_replica_log_dirs, describe_acls};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -12,6 +12,7 @@ use kafkarium_base::acl::Operation::{
     Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs,
 };
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::requests::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 
 const CLUSTER_AUTH_FAILED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
 

@@ -3,7 +3,6 @@
 
 use super::requests::{self, EXISTING_IDS, group};
 use super::{produce, secured_cluster};
-use crate::api::find_coordinator::TRANSACTION_KEY;
 use crate::group::tests::Cluster;
 use kafka_protocol::messages as m;
 use kafkarium_base::acl::{CLUSTER_NAME, Operation, ResourceType, WILDCARD};
@@ -14,6 +13,7 @@ use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes,
 };
+use kafkarium_protocol::requests::TRANSACTION_KEY;
 use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use std::collections::BTreeSet;
 use uuid::Uuid;

@@ -1,7 +1,6 @@
 //! Requests of every API for the tests of rights, and the rights that each needs. They name the
 //! topic `orders`, the transactional id `tx`, and the group `billing` or one of [`EXISTING_IDS`].
 
-use crate::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use kafka_protocol::messages as m;
 use kafkarium_base::acl::{Operation, ResourceType};
 use kafkarium_protocol::codec::Request;
@@ -10,6 +9,7 @@ use kafkarium_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes,
 };
 use kafkarium_protocol::records::BatchBuilder;
+use kafkarium_protocol::requests::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use uuid::Uuid;
 

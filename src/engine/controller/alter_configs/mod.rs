@@ -28,6 +28,10 @@ use kafkarium_base::config_def::{ConfigScope, ConfigType, ConfigUpdateMode};
 use kafkarium_base::config_table;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::requests::{
+    BROKER_LOGGER_RESOURCE, BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE,
+    TOPIC_RESOURCE,
+};
 use kafkarium_protocol::topic_names;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,13 +39,6 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) type ApiError = (ErrorCode, String);
 
 const MIN_ISR: &str = "min.insync.replicas";
-
-// The resource types in requests.
-const TOPIC_RESOURCE: i8 = 2;
-const BROKER_RESOURCE: i8 = 4;
-const BROKER_LOGGER_RESOURCE: i8 = 8;
-const CLIENT_METRICS_RESOURCE: i8 = 16;
-const GROUP_RESOURCE: i8 = 32;
 
 // The operations of IncrementalAlterConfigs.
 const SET: i8 = 0;

@@ -20,8 +20,6 @@ use kafkarium_protocol::batch::BatchError;
 use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition};
 use std::ops::Range;
 
-/// The timestamp with which ListOffsets asks for the first offset on the broker's disk (KIP-405).
-pub const EARLIEST_LOCAL_TIMESTAMP: i64 = -4;
 /// `fetch.max.wait.ms` for offsets in tiered storage. A broker without `remote.fetch.max.wait.ms`
 /// cancels the remote read after the client's wait.
 pub const REMOTE_MAX_WAIT_MS: u32 = 5_000;
@@ -119,7 +117,7 @@ impl EmptyFetches {
         offset < self.local_start
     }
 
-    /// Whether the next request has to be ListOffsets with [`EARLIEST_LOCAL_TIMESTAMP`].
+    /// Whether the next request has to be ListOffsets with `EARLIEST_LOCAL_TIMESTAMP`.
     pub fn needs_local_start(&self) -> bool {
         let Some(series) = self.series else { return false };
         let is_starved = series.last_ms >= series.first_ms + STARVATION_MS;

@@ -12,10 +12,9 @@ use crate::metadata::TopicPartition;
 use crate::{ClientStateMachineOutput, DestinationBroker};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::LATEST_TIMESTAMP;
 use std::collections::BTreeMap;
 
-/// The timestamp with which ListOffsets asks for the end of a log.
-const LATEST_TIMESTAMP: i64 = -1;
 /// How long fetches wait for a broker that does not list its ends, in milliseconds.
 const FETCH_DELAY_MAX_MS: u64 = 1_000;
 

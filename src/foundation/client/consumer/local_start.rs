@@ -1,20 +1,19 @@
 //! Applies the rule of [`empty_fetches`](super::empty_fetches) to a consumer: counts the empty
 //! responses, asks for the start of the local logs, and skips the gaps.
 
-use super::empty_fetches::{EARLIEST_LOCAL_TIMESTAMP, EmptyFetches};
+use super::empty_fetches::EmptyFetches;
 use super::{Consumer, ConsumerRequestKind, RETRY_BACKOFF_MS};
-use crate::metadata::{TopicPartition, to_topic_name};
+use crate::metadata::TopicPartition;
 use crate::{ClientRequestResult, ClientStateMachineOutput, DestinationBroker};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{BrokerId as WireBrokerId, ListOffsetsRequest};
+use kafka_protocol::messages::BrokerId as WireBrokerId;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::fetch::FetchReplyPartition;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{
+    CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST_LOCAL_TIMESTAMP, OffsetQuery,
+    list_offsets_request,
+};
 use std::collections::BTreeMap;
-
-/// The replica ids of ListOffsets. A follower answers only the second.
-const CONSUMER_REPLICA_ID: i32 = -1;
-const DEBUGGING_REPLICA_ID: i32 = -2;
 
 impl Consumer {
     /// Notes whether a broker has returned records for the position.
@@ -76,22 +75,18 @@ impl Consumer {
     }
 
     fn build_local_start_request(&self, broker: BrokerId, sorted: &[TopicPartition]) -> Request {
-        let mut topics = Vec::new();
-        for of_topic in sorted.chunk_by(|one, other| one.topic == other.topic) {
-            let parts = of_topic.iter().map(|partition| {
-                ListOffsetsPartition::default()
-                    .with_partition_index(partition.partition)
-                    .with_current_leader_epoch(self.metadata.leader_epoch(partition))
-                    .with_timestamp(EARLIEST_LOCAL_TIMESTAMP)
-            });
-            let topic = ListOffsetsTopic::default().with_name(to_topic_name(&of_topic[0].topic));
-            topics.push(topic.with_partitions(parts.collect()));
-        }
+        let queries = sorted.iter().map(|partition| OffsetQuery {
+            topic: &partition.topic,
+            partition: partition.partition,
+            timestamp: EARLIEST_LOCAL_TIMESTAMP,
+            leader_epoch: self.metadata.leader_epoch(partition),
+        });
 
         let is_follower = sorted.iter().any(|partition| self.is_from_follower(partition, broker));
         let replica_id = if is_follower { DEBUGGING_REPLICA_ID } else { CONSUMER_REPLICA_ID };
-        let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(replica_id));
-        Request::ListOffsets(request.with_topics(topics))
+        Request::ListOffsets(
+            list_offsets_request(queries).with_replica_id(WireBrokerId(replica_id)),
+        )
     }
 
     /// Handles the first local offsets of partitions whose fetches stay empty. A position at the

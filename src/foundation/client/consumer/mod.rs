@@ -36,8 +36,7 @@ use empty_fetches::{
 };
 use fetch_size::AdaptiveFetchSize;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest};
+use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
@@ -45,6 +44,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::records::{self, Record};
+use kafkarium_protocol::requests::{OffsetQuery, list_offsets_request};
 use last_records::{LastRecordsSearch, visible_batches};
 use preferred_replica::PreferredReadReplica;
 use std::collections::{BTreeMap, BTreeSet};
@@ -547,23 +547,14 @@ impl Consumer {
 
     /// A request for partitions, each with a timestamp and its leader epoch.
     fn build_list_offsets_request(&self, requested: &[(TopicPartition, i64, i32)]) -> Request {
-        let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
-        for (partition, timestamp, epoch) in requested {
-            let part = ListOffsetsPartition::default()
-                .with_partition_index(partition.partition)
-                .with_current_leader_epoch(*epoch)
-                .with_timestamp(*timestamp);
-            topics.entry(&partition.topic).or_default().push(part);
-        }
-
-        let topic = |(name, parts): (&str, Vec<ListOffsetsPartition>)| {
-            ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(parts)
-        };
-        let request = ListOffsetsRequest::default()
-            .with_replica_id(WireBrokerId(-1))
-            .with_isolation_level(i8::from(self.options.read_committed))
-            .with_topics(topics.into_iter().map(topic).collect());
-        Request::ListOffsets(request)
+        let queries = requested.iter().map(|(partition, timestamp, leader_epoch)| OffsetQuery {
+            topic: &partition.topic,
+            partition: partition.partition,
+            timestamp: *timestamp,
+            leader_epoch: *leader_epoch,
+        });
+        let isolation_level = i8::from(self.options.read_committed);
+        Request::ListOffsets(list_offsets_request(queries).with_isolation_level(isolation_level))
     }
 
     /// Returns the offsets of a response, and reports the errors that a retry cannot solve.

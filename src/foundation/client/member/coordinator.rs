@@ -5,11 +5,11 @@
 
 use super::{GroupMember, GroupMemberRequestKind, RETRY_BACKOFF_MS};
 use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker};
-use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::FindCoordinatorResponse;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::{GROUP_KEY, find_coordinator_request};
 
 /// The meaning of a coordinator's response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,8 +73,7 @@ impl GroupMember {
             if now_ms < self.not_before_ms {
                 output.wake_at(self.not_before_ms);
             } else {
-                let key = StrBytes::from_string(self.options.group.clone());
-                let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
+                let request = find_coordinator_request(GROUP_KEY, &self.options.group);
                 self.send_request(
                     output,
                     DestinationBroker::Any,

@@ -22,15 +22,16 @@ use crate::{
     DestinationBroker, InFlightRequests,
 };
 use kafka_protocol::messages::{
-    FindCoordinatorRequest, GroupId, ShareAcknowledgeRequest, ShareFetchRequest,
-    ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
-    share_acknowledge_request as acknowledge, share_fetch_request as fetch,
+    GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
+    ShareGroupHeartbeatResponse, share_acknowledge_request as acknowledge,
+    share_fetch_request as fetch,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::newer_versions::{ACKNOWLEDGE_IS_RENEW_ACK, ACQUIRE_MODE};
+use kafkarium_protocol::requests::{GROUP_KEY, find_coordinator_request};
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -460,8 +461,7 @@ impl ShareConsumer {
             output.wake_at(self.not_before_ms);
             return;
         }
-        let key = StrBytes::from_string(self.options.group.clone());
-        let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
+        let request = find_coordinator_request(GROUP_KEY, &self.options.group);
         self.send_request(
             output,
             DestinationBroker::Any,

@@ -27,8 +27,8 @@ use kafka_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::{
-    EndTxnRequest, FindCoordinatorRequest, FindCoordinatorResponse, GroupId, InitProducerIdRequest,
-    ProduceRequest, ProducerId, TransactionalId, TxnOffsetCommitRequest,
+    EndTxnRequest, FindCoordinatorResponse, GroupId, InitProducerIdRequest, ProduceRequest,
+    ProducerId, TransactionalId, TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::batch::Batch;
@@ -36,12 +36,9 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ProducerIdAndEpoch};
 use kafkarium_protocol::records::BatchBuilder;
+use kafkarium_protocol::requests::{GROUP_KEY, TRANSACTION_KEY, find_coordinator_request};
 use std::collections::BTreeMap;
 
-/// The type of transaction coordinators in FindCoordinator (`CoordinatorType.TRANSACTION`).
-const TRANSACTION_COORDINATOR: i8 = 1;
-/// The type of group coordinators.
-const GROUP_COORDINATOR: i8 = 0;
 /// The number of batches per partition in which a leader recognises repetitions
 /// (`max.in.flight.requests.per.connection` of an idempotent producer).
 const IN_FLIGHT_MAX: usize = 5;
@@ -313,9 +310,7 @@ impl TransactionalProducer {
 
         match self.coordinator {
             None if !self.has_in_flight(&TransactionalProducerRequestKind::Coordinator) => {
-                let request = FindCoordinatorRequest::default()
-                    .with_key_type(TRANSACTION_COORDINATOR)
-                    .with_coordinator_keys(vec![self.transactional_id().0]);
+                let request = find_coordinator_request(TRANSACTION_KEY, &self.transactional_id());
                 self.send_request(
                     output,
                     DestinationBroker::Any,
@@ -468,9 +463,7 @@ impl TransactionalProducer {
         let offsets = active.transaction.offsets.as_ref().expect("the transaction has offsets");
         let text = |text: &str| StrBytes::from_string(text.to_owned());
         let Some(coordinator) = self.group_coordinator else {
-            let request = FindCoordinatorRequest::default()
-                .with_key_type(GROUP_COORDINATOR)
-                .with_coordinator_keys(vec![text(&offsets.group)]);
+            let request = find_coordinator_request(GROUP_KEY, &offsets.group);
             self.send_request(
                 output,
                 DestinationBroker::Any,

@@ -5,10 +5,7 @@
 
 use crate::check::cluster_settles::THROTTLED_REPLICAS;
 use crate::faults::idle::may_unregister;
-use crate::user_actions::{
-    BROKER_RESOURCE, GROUP_KEY, TOPIC_RESOURCE, TRANSACTION_KEY, alter_config_request,
-    find_coordinator_request, offset_commit_request, produce_request,
-};
+use crate::user_actions::{alter_config_request, offset_commit_request, produce_request};
 use crate::world::connectivity::{are_connected, find_controller};
 use crate::world::{SimFaultInjector, SimProcessState, SimStepOutcome, World};
 use kafka_protocol::messages::alter_partition_reassignments_request::{
@@ -28,6 +25,9 @@ use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::records::BatchBuilder;
+use kafkarium_protocol::requests::{
+    BROKER_RESOURCE, GROUP_KEY, TOPIC_RESOURCE, TRANSACTION_KEY, find_coordinator_request,
+};
 use std::fmt;
 
 /// The timeout of requests and transactions, in milliseconds.

@@ -7,7 +7,6 @@
 use crate::run::timeline::execute::newest_image;
 use crate::world::World;
 use crate::world::disk::SimDiskPartitionLog;
-use kafkarium_client::consumer::empty_fetches::EARLIEST_LOCAL_TIMESTAMP;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
 use kafkarium_command::{DisplayRecord, PartitionArg};
 use kafkarium_protocol::batch::Batch;
@@ -15,6 +14,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::FetchReplyPartition;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
+use kafkarium_protocol::requests::EARLIEST_LOCAL_TIMESTAMP;
 use kafkarium_view::{TailStart, TailUpdate, TopicTailRequest};
 use kafkarium_workload::scan::{PartitionScan, ScanIsolation, ScanItem, ScanRequest, TopicScan};
 use kafkarium_workload::to_display_record;
