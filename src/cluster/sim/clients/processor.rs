@@ -15,8 +15,8 @@ use kafkarium_client::member::{GroupMemberClientEvent, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
-    TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets,
-    TxnProducerOptions,
+    TransactionInput, TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer,
+    TxnGroupOffsets, TxnProducerOptions,
 };
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use std::collections::BTreeMap;
@@ -56,12 +56,10 @@ pub(super) struct SimTransactionalProcessor {
     output: (String, i32),
     /// Records taken and not committed yet.
     batch: Vec<ConsumerRecord>,
-    /// The generation and the offsets of the open transaction.
-    attempt: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
-    /// Partitions of it were given up since it began.
-    has_lost_partitions: bool,
-    /// The same of the transaction just committed.
-    committed: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
+    /// The input of the open transaction.
+    attempt: Option<TransactionInput>,
+    /// The input of the transaction that has just committed.
+    committed: Option<TransactionInput>,
     /// Events of the membership that were not returned yet.
     events: Vec<GroupMemberClientEvent>,
     must_restart: bool,
@@ -82,7 +80,6 @@ impl SimTransactionalProcessor {
             output,
             batch: Vec::new(),
             attempt: None,
-            has_lost_partitions: false,
             committed: None,
             events: Vec::new(),
             must_restart: false,
@@ -93,7 +90,7 @@ impl SimTransactionalProcessor {
     pub(super) fn take_committed_offsets(
         &mut self,
     ) -> Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)> {
-        self.committed.take()
+        self.committed.take().map(|input| (input.generation, input.positions))
     }
 
     /// Whether no records and no transaction are in progress.
@@ -108,35 +105,17 @@ impl SimTransactionalProcessor {
         (std::mem::take(&mut self.events), std::mem::take(&mut self.must_restart))
     }
 
-    /// Another member processes revoked partitions. If this member gave up partitions of the open
-    /// transaction and rejoined in its generation, the transaction could still commit although the
-    /// records are read again, so the client restarts. In any other generation the coordinator
-    /// refuses it.
+    /// Drops the records of revoked partitions, which another member processes, and notes whether
+    /// the client has to restart.
     fn process_group_events(&mut self) {
         let events = self.consumer.take_events();
         for event in &events {
-            self.batch.retain(|read| !revokes_partition(event, &read.partition));
-
-            let (generation, positions) = match &self.attempt {
-                Some(attempt) if self.producer.has_transaction() => attempt,
-                _ => {
-                    self.has_lost_partitions = false;
-                    continue;
-                }
-            };
-
-            self.has_lost_partitions |=
-                positions.keys().any(|partition| revokes_partition(event, partition));
-            let is_back = match event {
-                GroupMemberClientEvent::Joined { generation: joined, .. } => joined == generation,
-                // Not every member gets a join event: a new coordinator may still know it.
-                GroupMemberClientEvent::Assigned(assigned) => {
-                    self.consumer.member().generation() == *generation
-                        && assigned.iter().any(|(partition, _)| positions.contains_key(partition))
-                }
-                _ => false,
-            };
-            self.must_restart |= is_back && self.has_lost_partitions;
+            self.batch.retain(|read| !event.revokes(&read.partition));
+            if let Some(input) = &mut self.attempt
+                && self.producer.has_transaction()
+            {
+                self.must_restart |= input.needs_restart_after(event, self.consumer.member());
+            }
         }
         self.events.extend(events);
     }
@@ -160,13 +139,8 @@ impl SimTransactionalProcessor {
         let Some(generation) = member.owned_partitions_generation() else { return };
 
         let (output_topic, output_partitions) = &self.output;
-        let mut positions: BTreeMap<TopicPartition, OffsetAndEpoch> = BTreeMap::new();
         let mut records = Vec::new();
         for read in &self.batch {
-            let position =
-                OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
-            positions.insert(read.partition.clone(), position);
-
             let done = SimProcessedRecordId {
                 partition: read.partition.partition,
                 offset: read.record.offset,
@@ -182,15 +156,15 @@ impl SimTransactionalProcessor {
             });
         }
 
-        self.attempt = Some((generation, positions.clone()));
-        self.has_lost_partitions = false;
+        let input = TransactionInput::new(generation, &self.batch);
         let offsets = TxnGroupOffsets {
             group: self.group.clone(),
             member_id: member.id().to_owned(),
             instance_id: member.instance_id().map(str::to_owned),
             generation,
-            positions,
+            positions: input.positions.clone(),
         };
+        self.attempt = Some(input);
         self.producer.begin(TransactionRecordsAndOffsets {
             records,
             offsets: Some(offsets),
@@ -221,16 +195,6 @@ impl SimTransactionalProcessor {
                 true
             }
         }
-    }
-}
-
-/// Whether an event takes a partition away.
-fn revokes_partition(event: &GroupMemberClientEvent, partition: &TopicPartition) -> bool {
-    match event {
-        GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) => {
-            revoked.contains(partition)
-        }
-        _ => false,
     }
 }
 

@@ -129,6 +129,18 @@ pub enum GroupMemberClientEvent {
     Warning(String),
 }
 
+impl GroupMemberClientEvent {
+    /// Whether it takes a partition away from the member.
+    pub fn revokes(&self, partition: &TopicPartition) -> bool {
+        match self {
+            GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) => {
+                revoked.contains(partition)
+            }
+            _ => false,
+        }
+    }
+}
+
 impl std::fmt::Display for GroupMemberClientEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {

@@ -10,10 +10,14 @@
 //!
 //! Brokers before Kafka 4 need the partitions of a transaction in advance:
 //! [`TransactionalProducer::with_transactions_v1`] sends them (`add_to_txn`). Existing batches are
-//! written without re-encoding (`batches`).
+//! written without re-encoding (`batches`). `input` has the rule for rebalances during a
+//! transaction.
 
 mod add_to_txn;
 mod batches;
+mod input;
+
+pub use input::TransactionInput;
 
 use crate::member::OffsetAndEpoch;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};

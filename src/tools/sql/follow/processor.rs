@@ -9,11 +9,12 @@
 
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy, ReadGap};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch};
+use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
-    TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
+    TransactionInput, TransactionOutcome, TransactionalProducer, TxnGroupOffsets,
+    TxnProducerOptions,
 };
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
@@ -44,8 +45,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 struct SqlProcessorTransaction {
     member: String,
-    generation: i32,
-    positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
+    input: TransactionInput,
     started_at: Instant,
 }
 
@@ -70,23 +70,11 @@ pub(crate) struct SqlTransactionalProcessor {
     /// Processed, and not committed yet.
     batch: Vec<ConsumerRecord>,
     attempt: Option<SqlProcessorTransaction>,
-    /// Whether partitions of the open transaction were revoked since it began.
-    has_lost_partitions: bool,
 }
 
 fn record_size(record: &ConsumerRecord) -> usize {
     let len_of = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
     len_of(&record.record.key) + len_of(&record.record.value) + 64
-}
-
-/// Whether an event takes a partition away.
-fn revokes_partition(event: &GroupMemberClientEvent, partition: &TopicPartition) -> bool {
-    match event {
-        GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) => {
-            revoked.contains(partition)
-        }
-        _ => false,
-    }
 }
 
 /// The batches of one partition while they are built.
@@ -175,7 +163,6 @@ impl SqlTransactionalProcessor {
             waiting_bytes: 0,
             batch: Vec::new(),
             attempt: None,
-            has_lost_partitions: false,
         }
     }
 
@@ -217,38 +204,19 @@ impl SqlTransactionalProcessor {
         self.handle_transaction_outcome()
     }
 
-    /// Drops records of partitions that were given up. True if the member has come back in the
-    /// generation of the open transaction, after it gave up partitions whose records are in it:
-    /// that would still be committed although it reads them again. In any other generation the
-    /// coordinator refuses it.
+    /// Drops records of partitions that were given up. Returns whether the processor has to
+    /// restart, by [`TransactionInput::needs_restart_after`].
     fn handle_rebalance(&mut self, events: &[GroupMemberClientEvent]) -> bool {
         let mut must_restart = false;
         for event in events {
-            self.waiting.retain(|read| !revokes_partition(event, &read.partition));
-            match &self.attempt {
-                Some(attempt) if self.target.client.has_transaction() => {
-                    self.has_lost_partitions |= attempt
-                        .positions
-                        .keys()
-                        .any(|partition| revokes_partition(event, partition));
-
-                    let is_back = match event {
-                        GroupMemberClientEvent::Joined { generation, .. } => {
-                            *generation == attempt.generation
-                        }
-                        GroupMemberClientEvent::Assigned(assigned) => {
-                            self.source.client.member().generation() == attempt.generation
-                                && assigned
-                                    .keys()
-                                    .any(|partition| attempt.positions.contains_key(partition))
-                        }
-                        _ => false,
-                    };
-                    must_restart |= is_back && self.has_lost_partitions;
-                }
-                _ => self.has_lost_partitions = false,
+            self.waiting.retain(|read| !event.revokes(&read.partition));
+            self.batch.retain(|read| !event.revokes(&read.partition));
+            if let Some(attempt) = &mut self.attempt
+                && self.target.client.has_transaction()
+            {
+                must_restart |=
+                    attempt.input.needs_restart_after(event, self.source.client.member());
             }
-            self.batch.retain(|read| !revokes_partition(event, &read.partition));
         }
 
         if !events.is_empty() {
@@ -267,8 +235,8 @@ impl SqlTransactionalProcessor {
             group: self.group.clone(),
             member_id: attempt.member.clone(),
             instance_id: None,
-            generation: attempt.generation,
-            positions: attempt.positions.clone(),
+            generation: attempt.input.generation,
+            positions: attempt.input.positions.clone(),
         });
     }
 
@@ -330,19 +298,12 @@ impl SqlTransactionalProcessor {
         // The group may have removed it meanwhile: then the records come again.
         let Some(generation) = member.owned_partitions_generation() else { return Ok(()) };
 
-        let next_position = |read: &ConsumerRecord| {
-            let position =
-                OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
-            (read.partition.clone(), position)
-        };
         self.attempt = Some(SqlProcessorTransaction {
             member: member.id().to_owned(),
-            generation,
-            positions: self.batch.iter().map(next_position).collect(),
+            input: TransactionInput::new(generation, &self.batch),
             started_at: Instant::now(),
         });
 
-        self.has_lost_partitions = false;
         self.target.client.begin_with_batches(build_batches(records)?);
         Ok(())
     }
