@@ -101,6 +101,22 @@ impl GroupShard {
         }
     }
 
+    /// The tombstones of an empty consumer or Streams group that a classic one replaces.
+    pub(super) fn replaced_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
+        let mut records = Vec::new();
+        let Some(image) = self.appended.group(id) else { return records };
+
+        if !image.consumer.has_no_records() {
+            let of_consumer = |record| GroupRecord::Consumer { group: Arc::clone(id), record };
+            records.extend(image.consumer.tombstones().into_iter().map(of_consumer));
+        }
+        if !image.streams.has_no_records() {
+            let of_streams = |record| GroupRecord::Streams { group: Arc::clone(id), record };
+            records.extend(image.streams.tombstones().into_iter().map(of_streams));
+        }
+        records
+    }
+
     /// Cancels the timers of those members whose tombstones were written.
     pub(super) fn cancel_removed_member_timers(
         &mut self,

@@ -12,13 +12,15 @@
 //!
 //! A group is a classic one (`classic.rs` and related files) or a consumer group (KIP-848,
 //! `consumer/`), and can change from one to the other while its members run. Or it is a share group
-//! (KIP-932, `share/`), or one of Kafka Streams (KIP-1071, `streams/`), and stays one.
+//! (KIP-932, `share/`), or one of Kafka Streams (KIP-1071, `streams/`), and stays one. `modern.rs`
+//! has the state that these three types share.
 
 pub mod classic;
 pub mod consumer;
 pub mod image;
 pub(crate) mod member;
 mod membership;
+pub mod modern;
 pub mod offsets;
 pub(crate) mod outcome;
 mod rebalance;
@@ -48,8 +50,6 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::peer::TxnMarker;
 pub(crate) use outcome::{GroupOperationResult, GroupWriteFollowUp};
 use shard::GroupShard;
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// All coordinators of groups on a broker.
 pub type GroupCoordinators = CoordinatorShards<GroupShard>;
@@ -145,16 +145,4 @@ impl GroupCoordinators {
         self.flush_shard(cx, context, id.partition);
         written
     }
-}
-
-/// Applies what a record contains for a member; `None` is a tombstone.
-fn insert_or_remove<V: Clone>(
-    to: &mut BTreeMap<Arc<str>, Arc<V>>,
-    key: &Arc<str>,
-    value: Option<&V>,
-) {
-    match value {
-        Some(value) => to.insert(Arc::clone(key), Arc::new(value.clone())),
-        None => to.remove(key),
-    };
 }

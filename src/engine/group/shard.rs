@@ -500,8 +500,7 @@ impl GroupShard {
             } else if join.member.is_empty() {
                 let group = ClassicGroup::new(Arc::clone(id));
                 // An empty group of another type gives up its name.
-                let mut records = self.consumer_group_tombstones(id);
-                records.extend(self.streams_group_tombstones(id));
+                let mut records = self.replaced_group_tombstones(id);
                 records.push(group.to_record(&BTreeMap::new()));
                 match self.append(cx, context, records, None) {
                     Ok(_) => {

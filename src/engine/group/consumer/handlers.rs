@@ -4,18 +4,14 @@
 use crate::coordinator::CoordinatorContext;
 use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
 use crate::group::consumer::heartbeat::{self, ConsumerHeartbeatResult, LEAVE_EPOCH};
-use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
-use crate::group::consumer::record::{
-    ConsumerGroupRecord, MemberReconciliationState, PartitionSet,
-};
+use crate::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
+use crate::group::consumer::record::{MemberReconciliationState, PartitionSet};
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::consumer::update::{
     ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError, GroupUpdateEnv,
 };
 use crate::group::consumer::{classic, classic_conversion, migration};
 use crate::group::member::JoinGroupParams;
-use crate::group::membership::GroupStabilityStatus;
-use crate::group::record::GroupRecord;
 use crate::group::responses::{self, JoinGroupResult, join_error_response};
 use crate::group::session::SyncGroupParams;
 use crate::group::shard::GroupShard;
@@ -32,14 +28,6 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
 use std::borrow::Cow;
 use std::sync::Arc;
-
-fn group_stability_status(image: &ConsumerGroupImage) -> GroupStabilityStatus {
-    GroupStabilityStatus {
-        epoch: image.epoch(),
-        is_stable: image.state() == ConsumerGroupState::Stable,
-        members: image.members().len(),
-    }
-}
 
 impl GroupShard {
     /// A consumer group with all appended changes.
@@ -125,7 +113,7 @@ impl GroupShard {
             self.upgrade_or_delete_classic(&mut update, id, heartbeat)?;
         }
 
-        let before = group_stability_status(update.image());
+        let before = update.image().stability_status();
         let has_waited = self
             .consumers
             .get(id)
@@ -148,7 +136,7 @@ impl GroupShard {
             (false, false) => format!("{} subscribes to something else", heartbeat.member),
             (false, true) => "subscriptions or topics have changed".to_owned(),
         };
-        let after = group_stability_status(update.image());
+        let after = update.image().stability_status();
         let response = heartbeat_response(context, id, heartbeat, &result);
         let mut outcome =
             GroupOperationResult::respond_after_commit(update.into_records(), token, response);
@@ -300,7 +288,7 @@ impl GroupShard {
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.consumer_group_updater(cx, context, id);
-        let before = group_stability_status(update.image());
+        let before = update.image().stability_status();
         if migration::should_downgrade(update.image(), members, context.env.config) {
             let records = migration::downgrade_records(id, update, members);
             self.apply_operation_result(
@@ -316,7 +304,7 @@ impl GroupShard {
         }
 
         heartbeat::fence_members(&mut update, members);
-        let after = group_stability_status(update.image());
+        let after = update.image().stability_status();
         let records = update.into_records();
         let events = after.change_events_from(before, id, cause);
         self.apply_operation_result(
@@ -371,7 +359,7 @@ impl GroupShard {
     ) {
         let has_new_topics = self.has_metadata_changed(context, id);
         let mut update = self.consumer_group_updater(cx, context, id);
-        let before = group_stability_status(update.image());
+        let before = update.image().stability_status();
         let member = if join.member.is_empty() { &join.new_member } else { &join.member };
         let is_new = update.image().member(member).is_none();
         let joined = classic::check_join(update.image(), join, context.env.config).and_then(
@@ -421,7 +409,7 @@ impl GroupShard {
             return;
         }
 
-        let after = group_stability_status(update.image());
+        let after = update.image().stability_status();
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
         let outcome = GroupOperationResult::respond_after_commit(
             update.into_records(),
@@ -589,23 +577,6 @@ impl GroupShard {
             removed.iter().map(|member| &**member).collect::<Vec<_>>().join(", ")
         );
         self.remove_members(cx, context, id, &removed, &cause, follow_ups);
-    }
-
-    /// The tombstones of an empty consumer group that a classic one replaces.
-    pub(in crate::group) fn consumer_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
-        let image = self
-            .appended
-            .group(id)
-            .map(|group| &group.consumer)
-            .filter(|image| !image.has_no_records());
-        let consumer =
-            |record: ConsumerGroupRecord| GroupRecord::Consumer { group: Arc::clone(id), record };
-        image
-            .map(ConsumerGroupImage::tombstones)
-            .unwrap_or_default()
-            .into_iter()
-            .map(consumer)
-            .collect()
     }
 }
 

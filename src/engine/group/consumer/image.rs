@@ -5,10 +5,10 @@
 //! last assignment of a partition counts. In an image from decisions no partition has two owners.
 
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch,
-    MemberReconciliationState, PartitionSet, ResolvedRegex, iter_partitions,
+    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, ConsumerOnlyRecord,
+    GroupEpoch, MemberReconciliationState, PartitionSet, ResolvedRegex, iter_partitions,
 };
-use crate::group::insert_or_remove;
+use crate::group::modern::{ModernGroupImage, ModernGroupType, insert_or_remove};
 use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -42,62 +42,73 @@ impl ConsumerGroupState {
     }
 }
 
-/// The durable state of a consumer group, built from its records: its epochs, members, and target
-/// and current assignments.
+/// The durable state of a consumer group, built from its records.
+pub type ConsumerGroupImage = ModernGroupImage<ConsumerGroupType>;
+
+/// The state that only consumer groups have.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ConsumerGroupImage {
-    epoch: Option<GroupEpoch>,
-    target_epoch: Option<i32>,
-    members: BTreeMap<Arc<str>, Arc<ConsumerGroupMember>>,
-    targets: BTreeMap<Arc<str>, Arc<PartitionSet>>,
-    assignments: BTreeMap<Arc<str>, Arc<ConsumerMemberAssignment>>,
+pub struct ConsumerGroupType {
     regexes: BTreeMap<Arc<str>, Arc<ResolvedRegex>>,
     owners: BTreeMap<(TopicId, i32), Arc<str>>,
 }
 
+impl ModernGroupType for ConsumerGroupType {
+    type Epoch = GroupEpoch;
+    type Member = ConsumerGroupMember;
+    type Target = PartitionSet;
+    type Assignment = ConsumerMemberAssignment;
+    type OwnRecord = ConsumerOnlyRecord;
+
+    fn epoch_number(epoch: &GroupEpoch) -> i32 {
+        epoch.epoch
+    }
+
+    fn instance_id(member: &ConsumerGroupMember) -> Option<&str> {
+        member.instance.as_deref()
+    }
+
+    fn is_stable(image: &ConsumerGroupImage) -> bool {
+        image.state() == ConsumerGroupState::Stable
+    }
+
+    fn apply_own_record(&mut self, record: &ConsumerOnlyRecord) {
+        match record {
+            ConsumerOnlyRecord::TopicPartitions => {}
+            ConsumerOnlyRecord::Regex(regex, value) => {
+                insert_or_remove(&mut self.regexes, regex, value.as_ref())
+            }
+        }
+    }
+
+    fn on_assignment_change(
+        &mut self,
+        member: &Arc<str>,
+        before: Option<&ConsumerMemberAssignment>,
+        after: Option<&ConsumerMemberAssignment>,
+    ) {
+        for key in before.into_iter().flat_map(held_partitions) {
+            // In a compacted log, another member may already own it.
+            if self.owners.get(&key).is_some_and(|owner| owner == member) {
+                self.owners.remove(&key);
+            }
+        }
+        for key in after.into_iter().flat_map(held_partitions) {
+            self.owners.insert(key, Arc::clone(member));
+        }
+    }
+
+    fn group_tombstones(&self) -> Vec<ConsumerGroupRecord> {
+        let regexes =
+            self.regexes.keys().map(|regex| ConsumerOnlyRecord::Regex(Arc::clone(regex), None));
+        let epochs = [ConsumerGroupRecord::TargetEpoch(None), ConsumerGroupRecord::Epoch(None)];
+        regexes.map(ConsumerGroupRecord::Own).chain(epochs).collect()
+    }
+}
+
 impl ConsumerGroupImage {
-    /// Whether the group exists. Some of its records may exist before or after that.
-    pub fn exists(&self) -> bool {
-        self.epoch.is_some()
-    }
-
-    /// Whether there are no records of it.
-    pub(crate) fn has_no_records(&self) -> bool {
-        *self == ConsumerGroupImage::default()
-    }
-
-    /// The number of changes of members, subscriptions and topics.
-    pub fn epoch(&self) -> i32 {
-        self.epoch.map_or(0, |epoch| epoch.epoch)
-    }
-
     /// A hash of the topics that the members subscribe to.
     pub(crate) fn metadata_hash(&self) -> i64 {
-        self.epoch.map_or(0, |epoch| epoch.metadata_hash)
-    }
-
-    pub fn target_epoch(&self) -> i32 {
-        self.target_epoch.unwrap_or(0)
-    }
-
-    /// Its members, by id.
-    pub fn members(&self) -> impl ExactSizeIterator<Item = (&Arc<str>, &Arc<ConsumerGroupMember>)> {
-        self.members.iter()
-    }
-
-    pub(crate) fn member_count(&self) -> usize {
-        self.members.len()
-    }
-
-    pub fn member(&self, member: &str) -> Option<&Arc<ConsumerGroupMember>> {
-        self.members.get(member)
-    }
-
-    /// The static member of a `group.instance.id`.
-    pub(crate) fn static_member_id(&self, instance: &str) -> Option<&Arc<str>> {
-        let found =
-            self.members.iter().find(|(_, member)| member.instance.as_deref() == Some(instance));
-        found.map(|(id, _)| id)
+        self.epoch.as_ref().map_or(0, |epoch| epoch.metadata_hash)
     }
 
     /// Whether a member may join a group of at most `max_size` members. A known member keeps its
@@ -113,19 +124,9 @@ impl ConsumerGroupImage {
             || instance.is_some_and(|instance| self.static_member_id(instance).is_some())
     }
 
-    /// A member's target assignment.
-    pub fn target_assignment(&self, member: &str) -> PartitionSet {
-        self.targets.get(member).map(|target| (**target).clone()).unwrap_or_default()
-    }
-
     /// The target assignments of all members.
     pub(crate) fn target_assignments(&self) -> impl Iterator<Item = (&Arc<str>, &PartitionSet)> {
         self.targets.iter().map(|(member, target)| (member, &**target))
-    }
-
-    /// A member's current assignment; empty, in epoch 0, for a new member.
-    pub(crate) fn current_assignment(&self, member: &str) -> ConsumerMemberAssignment {
-        self.assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
     pub fn member_epoch(&self, member: &str) -> i32 {
@@ -143,19 +144,19 @@ impl ConsumerGroupImage {
 
     /// The member that owns a partition or still has to revoke it.
     pub(crate) fn partition_owner(&self, topic: TopicId, partition: i32) -> Option<&Arc<str>> {
-        self.owners.get(&(topic, partition))
+        self.own.owners.get(&(topic, partition))
     }
 
     /// The regular expressions that members subscribe to, and their topics.
     pub(crate) fn resolved_regexes(
         &self,
     ) -> impl Iterator<Item = (&Arc<str>, &Arc<ResolvedRegex>)> {
-        self.regexes.iter()
+        self.own.regexes.iter()
     }
 
     /// The topics of a regular expression.
     pub(crate) fn resolved_regex(&self, regex: &str) -> Option<&Arc<ResolvedRegex>> {
-        self.regexes.get(regex)
+        self.own.regexes.get(regex)
     }
 
     /// Whether a member has its target assignment.
@@ -185,7 +186,7 @@ impl ConsumerGroupImage {
     }
 
     fn is_member_subscribed(&self, member: &ConsumerGroupMember, topic: &str) -> bool {
-        let by_regex = || member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
+        let by_regex = || member.regex.as_ref().and_then(|regex| self.own.regexes.get(regex));
         member.topics.contains(topic)
             || by_regex().is_some_and(|resolved| resolved.topics.contains(topic))
     }
@@ -195,63 +196,8 @@ impl ConsumerGroupImage {
         &'a self,
         member: &'a ConsumerGroupMember,
     ) -> impl Iterator<Item = &'a Arc<str>> {
-        let by_regex = member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
+        let by_regex = member.regex.as_ref().and_then(|regex| self.own.regexes.get(regex));
         member.topics.iter().chain(by_regex.into_iter().flat_map(|resolved| &resolved.topics))
-    }
-
-    /// The tombstones of all its records.
-    pub(crate) fn tombstones(&self) -> Vec<ConsumerGroupRecord> {
-        let mut records = Vec::new();
-        records.extend(
-            self.assignments
-                .keys()
-                .map(|member| ConsumerGroupRecord::Current(Arc::clone(member), None)),
-        );
-        records.extend(
-            self.targets.keys().map(|member| ConsumerGroupRecord::Target(Arc::clone(member), None)),
-        );
-        records.extend(
-            self.members.keys().map(|member| ConsumerGroupRecord::Member(Arc::clone(member), None)),
-        );
-        records.extend(
-            self.regexes.keys().map(|regex| ConsumerGroupRecord::Regex(Arc::clone(regex), None)),
-        );
-
-        records.push(ConsumerGroupRecord::TargetEpoch(None));
-        records.push(ConsumerGroupRecord::Epoch(None));
-        records
-    }
-
-    /// Applies a record.
-    pub fn apply(&mut self, record: &ConsumerGroupRecord) {
-        match record {
-            ConsumerGroupRecord::Epoch(epoch) => self.epoch = *epoch,
-            ConsumerGroupRecord::TopicPartitions => {}
-            ConsumerGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            ConsumerGroupRecord::Member(member, value) => {
-                insert_or_remove(&mut self.members, member, value.as_ref())
-            }
-            ConsumerGroupRecord::Target(member, value) => {
-                insert_or_remove(&mut self.targets, member, value.as_ref())
-            }
-            ConsumerGroupRecord::Regex(regex, value) => {
-                insert_or_remove(&mut self.regexes, regex, value.as_ref())
-            }
-            ConsumerGroupRecord::Current(member, value) => {
-                let before = self.assignments.get(member).cloned();
-                for key in before.iter().flat_map(|current| held_partitions(current)) {
-                    // In a compacted log, another member may already own it.
-                    if self.owners.get(&key).is_some_and(|owner| owner == member) {
-                        self.owners.remove(&key);
-                    }
-                }
-
-                for key in value.iter().flat_map(held_partitions) {
-                    self.owners.insert(key, Arc::clone(member));
-                }
-                insert_or_remove(&mut self.assignments, member, value.as_ref());
-            }
-        }
     }
 }
 

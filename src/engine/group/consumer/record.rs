@@ -10,6 +10,8 @@ use crate::coordinator::fields::{
     CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length,
     put_compact_string, put_varint,
 };
+use crate::group::consumer::image::ConsumerGroupType;
+use crate::group::modern::ModernGroupRecord;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
@@ -138,18 +140,14 @@ pub struct ResolvedRegex {
     pub at_ms: i64,
 }
 
-/// A record of a consumer group. `None` as value is a tombstone.
+/// A record of a consumer group.
+pub type ConsumerGroupRecord = ModernGroupRecord<ConsumerGroupType>;
+
+/// A record that only consumer groups have. `None` as value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ConsumerGroupRecord {
-    Epoch(Option<GroupEpoch>),
+pub enum ConsumerOnlyRecord {
     /// The partitions of its topics, from an older release.
     TopicPartitions,
-    Member(Arc<str>, Option<ConsumerGroupMember>),
-    TargetEpoch(Option<i32>),
-    /// A member's target assignment.
-    Target(Arc<str>, Option<PartitionSet>),
-    /// A member's current assignment.
-    Current(Arc<str>, Option<ConsumerMemberAssignment>),
     /// A regular expression that members subscribe to.
     Regex(Arc<str>, Option<ResolvedRegex>),
 }
@@ -169,12 +167,14 @@ impl ConsumerGroupRecord {
     pub(crate) fn encode_key(&self, group: &str) -> Bytes {
         let (kind, name) = match self {
             ConsumerGroupRecord::Epoch(_) => (EPOCH_KEY, None),
-            ConsumerGroupRecord::TopicPartitions => (PARTITIONS_KEY, None),
+            ConsumerGroupRecord::Own(ConsumerOnlyRecord::TopicPartitions) => (PARTITIONS_KEY, None),
             ConsumerGroupRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
             ConsumerGroupRecord::TargetEpoch(_) => (TARGET_EPOCH_KEY, None),
             ConsumerGroupRecord::Target(member, _) => (TARGET_KEY, Some(member)),
             ConsumerGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
-            ConsumerGroupRecord::Regex(regex, _) => (REGEX_KEY, Some(regex)),
+            ConsumerGroupRecord::Own(ConsumerOnlyRecord::Regex(regex, _)) => {
+                (REGEX_KEY, Some(regex))
+            }
         };
         encode_group_key(kind, group, name)
     }
@@ -186,7 +186,7 @@ impl ConsumerGroupRecord {
 
         match self {
             ConsumerGroupRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
-            ConsumerGroupRecord::TopicPartitions => return None,
+            ConsumerGroupRecord::Own(ConsumerOnlyRecord::TopicPartitions) => return None,
             ConsumerGroupRecord::Member(_, value) => write_member(&mut to, value.as_ref()?),
             ConsumerGroupRecord::TargetEpoch(value) => {
                 to.put_i32((*value)?);
@@ -199,7 +199,7 @@ impl ConsumerGroupRecord {
             ConsumerGroupRecord::Current(_, value) => {
                 write_current_assignment(&mut to, value.as_ref()?)
             }
-            ConsumerGroupRecord::Regex(_, value) => {
+            ConsumerGroupRecord::Own(ConsumerOnlyRecord::Regex(_, value)) => {
                 let value = value.as_ref()?;
                 write_names(&mut to, &value.topics);
                 to.put_i64(value.version);
@@ -229,7 +229,7 @@ impl ConsumerGroupRecord {
 
         Ok(match kind {
             EPOCH_KEY => ConsumerGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            PARTITIONS_KEY => ConsumerGroupRecord::TopicPartitions,
+            PARTITIONS_KEY => ConsumerGroupRecord::Own(ConsumerOnlyRecord::TopicPartitions),
             MEMBER_KEY => {
                 ConsumerGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?)
             }
@@ -244,10 +244,10 @@ impl ConsumerGroupRecord {
                 key.read_string()?,
                 from.map(read_current_assignment).transpose()?,
             ),
-            REGEX_KEY => ConsumerGroupRecord::Regex(
+            REGEX_KEY => ConsumerGroupRecord::Own(ConsumerOnlyRecord::Regex(
                 key.read_string()?,
                 from.map(read_resolved_regex).transpose()?,
-            ),
+            )),
             _ => return Err(CoordinatorDecodeError),
         })
     }
@@ -550,14 +550,14 @@ mod tests {
             ConsumerGroupRecord::TargetEpoch(Some(10)),
             ConsumerGroupRecord::Target(name(), Some(partitions())),
             ConsumerGroupRecord::Current(name(), Some(current)),
-            ConsumerGroupRecord::Regex(Arc::from("x.*"), Some(regex)),
+            ConsumerGroupRecord::Own(ConsumerOnlyRecord::Regex(Arc::from("x.*"), Some(regex))),
             ConsumerGroupRecord::Epoch(None),
             ConsumerGroupRecord::Member(name(), None),
             ConsumerGroupRecord::TargetEpoch(None),
             ConsumerGroupRecord::Target(name(), None),
             ConsumerGroupRecord::Current(name(), None),
-            ConsumerGroupRecord::Regex(Arc::from("x.*"), None),
-            ConsumerGroupRecord::TopicPartitions,
+            ConsumerGroupRecord::Own(ConsumerOnlyRecord::Regex(Arc::from("x.*"), None)),
+            ConsumerGroupRecord::Own(ConsumerOnlyRecord::TopicPartitions),
         ]
     }
 

@@ -12,8 +12,8 @@ use crate::group::consumer::assignor::{ConsumerGroupAssignorMember, assign_parti
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::reconcile::AssignmentReconciler;
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch, PartitionSet,
-    ResolvedRegex,
+    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, ConsumerOnlyRecord,
+    GroupEpoch, PartitionSet, ResolvedRegex,
 };
 use crate::group::consumer::regex;
 use crate::group::image::metadata_hash;
@@ -214,7 +214,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             .cloned()
             .collect();
         for regex in unused {
-            self.push_record(ConsumerGroupRecord::Regex(regex, None));
+            self.push_record(ConsumerGroupRecord::Own(ConsumerOnlyRecord::Regex(regex, None)));
         }
 
         let version = self.env.metadata.end_offset - 1;
@@ -245,7 +245,10 @@ impl<'a> ConsumerGroupUpdater<'a> {
 
             if before.is_none_or(|before| before.topics != topics) {
                 let resolved = ResolvedRegex { topics, version, at_ms: self.env.wall_ms };
-                self.push_record(ConsumerGroupRecord::Regex(expression, Some(resolved)));
+                self.push_record(ConsumerGroupRecord::Own(ConsumerOnlyRecord::Regex(
+                    expression,
+                    Some(resolved),
+                )));
             }
         }
         Ok(())

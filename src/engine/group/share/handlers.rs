@@ -6,7 +6,6 @@ use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::record::PartitionSet;
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::consumer::update::GroupCoordinatorError;
-use crate::group::membership::GroupStabilityStatus;
 use crate::group::shard::GroupShard;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::update::{ShareGroupUpdater, ShareHeartbeat};
@@ -19,14 +18,6 @@ use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, Topic
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
 use std::sync::Arc;
-
-fn group_stability_status(image: &ShareGroupImage) -> GroupStabilityStatus {
-    GroupStabilityStatus {
-        epoch: image.epoch(),
-        is_stable: image.members().len() > 0,
-        members: image.members().len(),
-    }
-}
 
 impl GroupShard {
     /// A share group with all appended changes.
@@ -95,7 +86,7 @@ impl GroupShard {
             }
         }
 
-        let before = group_stability_status(update.image());
+        let before = update.image().stability_status();
         let is_new = update.image().member(&heartbeat.member).is_none();
         let (current, sends_assignment) =
             update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
@@ -104,7 +95,7 @@ impl GroupShard {
         } else {
             update.mark_partitions_initializing()
         };
-        let after = group_stability_status(update.image());
+        let after = update.image().stability_status();
         let cause = if is_new {
             format!("{} joined", heartbeat.member)
         } else {
@@ -202,9 +193,9 @@ impl GroupShard {
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.share_group_updater(context, id);
-        let before = group_stability_status(update.image());
+        let before = update.image().stability_status();
         update.remove_members(members);
-        let after = group_stability_status(update.image());
+        let after = update.image().stability_status();
         let records = update.into_records();
         let events = after.change_events_from(before, id, cause);
 

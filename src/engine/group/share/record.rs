@@ -10,6 +10,8 @@ use crate::group::consumer::record::{
     AssignmentEpochs, GroupEpoch, PartitionSet, put_nullable, read_names, read_numbers,
     read_partitions, write_names, write_partitions,
 };
+use crate::group::modern::ModernGroupRecord;
+use crate::group::share::image::ShareGroupType;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,16 +71,12 @@ pub struct ShareGroupStatePartitions {
     pub deleting: BTreeMap<TopicId, Arc<str>>,
 }
 
-/// A record of a share group. `None` as value is a tombstone.
+/// A record of a share group.
+pub(crate) type ShareGroupRecord = ModernGroupRecord<ShareGroupType>;
+
+/// A record that only share groups have. `None` as value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ShareGroupRecord {
-    Member(Arc<str>, Option<ShareMember>),
-    Epoch(Option<GroupEpoch>),
-    TargetEpoch(Option<i32>),
-    /// A member's target assignment.
-    Target(Arc<str>, Option<PartitionSet>),
-    /// A member's current assignment.
-    Current(Arc<str>, Option<ShareAssignment>),
+pub enum ShareOnlyRecord {
     /// The partitions that have a state.
     States(Option<ShareGroupStatePartitions>),
 }
@@ -95,7 +93,7 @@ impl ShareGroupRecord {
             ShareGroupRecord::TargetEpoch(_) => (TARGET_EPOCH_KEY, None),
             ShareGroupRecord::Target(member, _) => (TARGET_KEY, Some(member)),
             ShareGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
-            ShareGroupRecord::States(_) => (STATES_KEY, None),
+            ShareGroupRecord::Own(ShareOnlyRecord::States(_)) => (STATES_KEY, None),
         };
         encode_group_key(kind, group, member)
     }
@@ -127,7 +125,7 @@ impl ShareGroupRecord {
                 to.put_i8(STABLE);
                 write_partitions(&mut to, &value.assigned, None);
             }
-            ShareGroupRecord::States(value) => {
+            ShareGroupRecord::Own(ShareOnlyRecord::States(value)) => {
                 let value = value.as_ref()?;
                 write_topics(&mut to, &value.initializing);
                 write_topics(&mut to, &value.initialized);
@@ -175,9 +173,9 @@ impl ShareGroupRecord {
                 key.read_string()?,
                 from.map(read_current_assignment).transpose()?,
             ),
-            STATES_KEY => {
-                ShareGroupRecord::States(from.map(read_state_partition_metadata).transpose()?)
-            }
+            STATES_KEY => ShareGroupRecord::Own(ShareOnlyRecord::States(
+                from.map(read_state_partition_metadata).transpose()?,
+            )),
             _ => return Err(CoordinatorDecodeError),
         };
 
@@ -298,7 +296,7 @@ mod tests {
             ShareGroupRecord::TargetEpoch(Some(3)),
             ShareGroupRecord::Target(Arc::from("m"), Some(assigned)),
             ShareGroupRecord::Current(Arc::from("m"), Some(current)),
-            ShareGroupRecord::States(Some(states)),
+            ShareGroupRecord::Own(ShareOnlyRecord::States(Some(states))),
         ]
     }
 

@@ -6,7 +6,9 @@
 use crate::coordinator::CoordinatorContext;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
-use crate::group::share::record::{ShareGroupRecord, ShareGroupTopicPartitions, ShareStateTopics};
+use crate::group::share::record::{
+    ShareGroupRecord, ShareGroupTopicPartitions, ShareOnlyRecord, ShareStateTopics,
+};
 use crate::group::{GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
 use crate::observe::GroupCoordinatorEvent;
@@ -251,7 +253,8 @@ impl GroupShard {
             .map(|state| share_state_request(id, state, ShareStateOperation::Delete))
             .collect();
 
-        let record = ShareGroupRecord::States(Some(image.state_partition_metadata()));
+        let record =
+            ShareGroupRecord::Own(ShareOnlyRecord::States(Some(image.state_partition_metadata())));
         let record =
             (!requests.is_empty()).then(|| GroupRecord::Share { group: Arc::clone(id), record });
         self.queue_share_operation(

@@ -11,7 +11,7 @@ use crate::group::share::assignor::{self, ShareAssignorMember};
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::{
     ShareAssignment, ShareGroupRecord, ShareGroupStatePartitions, ShareGroupTopicPartitions,
-    ShareMember,
+    ShareMember, ShareOnlyRecord,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
@@ -246,7 +246,7 @@ impl<'a> ShareGroupUpdater<'a> {
         states.initializing.retain(|_, of| !of.partitions.is_empty());
         states.initialized.retain(|_, of| !of.partitions.is_empty());
         if states != self.image.state_partition_metadata() {
-            self.push_record(ShareGroupRecord::States(Some(states)));
+            self.push_record(ShareGroupRecord::Own(ShareOnlyRecord::States(Some(states))));
         }
     }
 }

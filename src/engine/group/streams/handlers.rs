@@ -7,13 +7,11 @@ use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
-use crate::group::membership::GroupStabilityStatus;
-use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::state::ClassicGroupState;
-use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
+use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::rebalance_timeout_ms;
-use crate::group::streams::record::{StreamsGroupRecord, SubtopologyTasks, TasksByRole};
+use crate::group::streams::record::{SubtopologyTasks, TasksByRole};
 use crate::group::streams::topics::{ConfiguredTopology, summarize};
 use crate::group::streams::update::{
     StreamsGroupUpdater, StreamsHeartbeat, StreamsHeartbeatResult,
@@ -37,14 +35,6 @@ pub(crate) const LEAVE_EPOCH: i32 = -1;
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
 const ASSIGNMENT_DELAYED: i8 = 5;
-
-fn group_stability_status(image: &StreamsGroupImage) -> GroupStabilityStatus {
-    GroupStabilityStatus {
-        epoch: image.epoch(),
-        is_stable: image.state() == StreamsGroupState::Stable,
-        members: image.members().len(),
-    }
-}
 
 impl GroupShard {
     /// A Streams group with all appended changes.
@@ -181,9 +171,9 @@ impl GroupShard {
             update.delay_assignment();
         }
 
-        let before = group_stability_status(update.image());
+        let before = update.image().stability_status();
         let result = update.handle_heartbeat(heartbeat, cached_topology)?;
-        let after = group_stability_status(update.image());
+        let after = update.image().stability_status();
 
         let settings = group_settings(context, id);
         let response =
@@ -359,9 +349,9 @@ impl GroupShard {
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.streams_group_updater(cx, context, id);
-        let before = group_stability_status(update.image());
+        let before = update.image().stability_status();
         update.remove_members(members);
-        let after = group_stability_status(update.image());
+        let after = update.image().stability_status();
         let records = update.into_records();
         let events = after.change_events_from(before, id, cause);
         self.apply_operation_result(
@@ -376,23 +366,6 @@ impl GroupShard {
             group.shut_down_by = None;
         }
         self.cancel_removed_member_timers(ModernGroupKind::Streams, id, members);
-    }
-
-    /// The tombstones of an empty Streams group that another group replaces.
-    pub(in crate::group) fn streams_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
-        let image = self
-            .appended
-            .group(id)
-            .map(|group| &group.streams)
-            .filter(|image| !image.has_no_records());
-        let of_streams =
-            |record: StreamsGroupRecord| GroupRecord::Streams { group: Arc::clone(id), record };
-        image
-            .map(StreamsGroupImage::tombstones)
-            .unwrap_or_default()
-            .into_iter()
-            .map(of_streams)
-            .collect()
     }
 }
 

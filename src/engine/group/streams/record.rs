@@ -10,6 +10,8 @@ use crate::coordinator::fields::{
     put_compact_string, put_varint,
 };
 use crate::group::consumer::record::{MemberReconciliationState, put_nullable, read_numbers};
+use crate::group::modern::ModernGroupRecord;
+use crate::group::streams::image::StreamsGroupType;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::messages::WireField;
 use kafkarium_protocol::messages::streams::Topology;
@@ -125,17 +127,12 @@ pub struct StreamsAssignment {
     pub assignment_epochs: BTreeMap<(Arc<str>, i32), i32>,
 }
 
-/// A record of a Streams group. `None` as value is a tombstone.
+/// A record of a Streams group. The assignments of its members are tasks.
+pub(crate) type StreamsGroupRecord = ModernGroupRecord<StreamsGroupType>;
+
+/// A record that only Streams groups have. `None` as value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StreamsGroupRecord {
-    /// The group epoch.
-    Epoch(Option<StreamsEpochRecord>),
-    Member(Arc<str>, Option<StreamsMember>),
-    TargetEpoch(Option<i32>),
-    /// A member's target tasks.
-    Target(Arc<str>, Option<TasksByRole>),
-    /// A member's current tasks.
-    Current(Arc<str>, Option<StreamsAssignment>),
+pub enum StreamsOnlyRecord {
     /// The application's topology.
     Topology(Option<Topology>),
 }
@@ -152,7 +149,7 @@ impl StreamsGroupRecord {
             StreamsGroupRecord::TargetEpoch(_) => (TARGET_EPOCH_KEY, None),
             StreamsGroupRecord::Target(member, _) => (TARGET_KEY, Some(member)),
             StreamsGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
-            StreamsGroupRecord::Topology(_) => (TOPOLOGY_KEY, None),
+            StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(_)) => (TOPOLOGY_KEY, None),
         };
         encode_group_key(kind, group, member)
     }
@@ -176,7 +173,9 @@ impl StreamsGroupRecord {
             StreamsGroupRecord::Current(_, value) => {
                 write_current_assignment(&mut to, value.as_ref()?)
             }
-            StreamsGroupRecord::Topology(value) => value.as_ref()?.write_to(&mut to),
+            StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(value)) => {
+                value.as_ref()?.write_to(&mut to)
+            }
         }
         Some(to.freeze())
     }
@@ -192,7 +191,9 @@ impl StreamsGroupRecord {
         value: Option<&[u8]>,
     ) -> Result<StreamsGroupRecord, CoordinatorDecodeError> {
         if kind == TOPOLOGY_KEY {
-            return Ok(StreamsGroupRecord::Topology(value.map(read_topology).transpose()?));
+            return Ok(StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(
+                value.map(read_topology).transpose()?,
+            )));
         }
 
         let mut value = value
@@ -498,8 +499,8 @@ pub(in crate::group) mod tests {
                 StreamsGroupRecord::Current(member, None),
             ),
             (
-                StreamsGroupRecord::Topology(Some(Topology::default())),
-                StreamsGroupRecord::Topology(None),
+                StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(Some(Topology::default()))),
+                StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(None)),
             ),
         ];
 

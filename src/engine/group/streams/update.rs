@@ -17,7 +17,7 @@ use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_step};
 use crate::group::streams::record::{
     NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember,
-    StreamsTaskRole, TasksByRole,
+    StreamsOnlyRecord, StreamsTaskRole, TasksByRole,
 };
 use crate::group::streams::topics::{ConfiguredTopology, resolve_topology, topic_names};
 use kafkarium_base::acl::Operation::{Create, Describe};
@@ -355,7 +355,9 @@ impl<'a> StreamsGroupUpdater<'a> {
         let Some(requested) = &heartbeat.topology else { return Ok(false) };
         match self.image.topology() {
             None => {
-                self.push_record(StreamsGroupRecord::Topology(Some(requested.clone())));
+                self.push_record(StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(Some(
+                    requested.clone(),
+                ))));
                 Ok(true)
             }
             // An older version of the application: its response has the status for that.
