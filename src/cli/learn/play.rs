@@ -548,10 +548,11 @@ impl PlayLessonArgs {
                 .bind(&self.http, None)?
                 .map(|listener| listener.serve_registry(cluster))
                 .transpose()?;
-            let backend = LiveBackend::open(cluster)?
-                .with_sql(RepeatingQuery::start)
-                .with_lesson(LiveLesson::open(lesson, LiveLessonHost::new(cluster.clone()))?);
-            return run::run_console(LessonBackend::new(backend), console).map_err(CliError::from);
+            let mut backend =
+                LessonBackend::new(LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start));
+            let host = LiveLessonHost::new(cluster.clone());
+            backend.cluster_lesson = Some(Box::new(LiveLesson::open(lesson, host)?));
+            return run::run_console(backend, console).map_err(CliError::from);
         }
 
         // After the lesson its reader can use the cluster.

@@ -15,10 +15,10 @@ use kafkarium_command::{
 use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, LessonReaderAction,
-    LessonView, NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
-    SubmittedCommandId, TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary,
-    TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, NewScramCredential,
+    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId,
+    TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -32,16 +32,6 @@ const SNAPSHOT_MIN_INTERVAL: Duration = Duration::from_millis(40);
 /// The least time between two runs of the same query.
 const SQL_MIN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A lesson that another thread plays on a live cluster.
-pub trait LiveLessonDriver: Send {
-    /// Takes an action of the reader. It waits while another one is executed.
-    fn send_action(&self, action: LessonReaderAction);
-    /// Returns the present view, and marks it as read.
-    fn take_view(&self) -> LessonView;
-    /// Whether the view has changed since it was last read.
-    fn has_changed(&self) -> bool;
-}
-
 /// The console's backend for a live cluster.
 pub struct LiveBackend {
     cluster: LiveCluster,
@@ -50,8 +40,6 @@ pub struct LiveBackend {
     _observer: Arc<ObserverThread>,
     /// Whether messages are recorded for it.
     captures_messages: bool,
-    /// The lesson that is played on it.
-    lesson: Option<Box<dyn LiveLessonDriver>>,
 }
 
 impl LiveBackend {
@@ -71,19 +59,12 @@ impl LiveBackend {
                 .collect(),
             requests: ConsoleClientTasks::default(),
             captures_messages: false,
-            lesson: None,
         })
     }
 
     /// The same with queries in SQL.
     pub fn with_sql(mut self, start: StartSqlQuery) -> LiveBackend {
         self.requests.start_sql = Some(start);
-        self
-    }
-
-    /// The same with a lesson that is played on this cluster.
-    pub fn with_lesson(mut self, lesson: impl LiveLessonDriver + 'static) -> LiveBackend {
-        self.lesson = Some(Box::new(lesson));
         self
     }
 
@@ -167,8 +148,6 @@ impl ConsoleBackend for LiveBackend {
             view.wire = Some(wire);
         }
 
-        view.lesson = self.lesson.as_ref().map(|lesson| lesson.take_view());
-
         // Quitting the console ends the cluster, so its warning also names the other programs that
         // use it.
         let others = match self.cluster.inner.external_clients.load(Ordering::Relaxed) {
@@ -183,9 +162,6 @@ impl ConsoleBackend for LiveBackend {
     }
 
     fn poll_change(&mut self) -> ViewChangeLevel {
-        if self.lesson.as_ref().is_some_and(|lesson| lesson.has_changed()) {
-            return ViewChangeLevel::State;
-        }
         self.cluster.inner.host.lock_observer().observer.change_since_last_view()
     }
 
@@ -324,13 +300,5 @@ impl ConsoleBackend for LiveBackend {
 
     fn sql_state(&self) -> Option<SqlQueryState> {
         self.requests.sql_query_state()
-    }
-
-    fn apply_lesson_action(&mut self, action: LessonReaderAction) {
-        match (&self.lesson, action) {
-            (Some(_), LessonReaderAction::Leave) => self.lesson = None,
-            (Some(lesson), action) => lesson.send_action(action),
-            (None, _) => {}
-        }
     }
 }

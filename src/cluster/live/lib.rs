@@ -65,7 +65,7 @@ mod supervisor;
 mod tls;
 mod wire_capture;
 
-pub use backend::{LiveBackend, LiveLessonDriver};
+pub use backend::LiveBackend;
 pub use handle::{ClusterNotReadyError, LiveCluster};
 pub use history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent};
 pub use initial_topics::InitialTopicsReport;

@@ -11,7 +11,7 @@ use kafkarium_cluster::execute::{ClusterCommandHost, read_status};
 use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{ClusterPredicate, Command, Reply, StatusOptions};
-use kafkarium_live::{LiveCluster, LiveLessonDriver};
+use kafkarium_live::LiveCluster;
 use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use kafkarium_view::{LessonReaderAction, LessonState, LessonView};
@@ -94,30 +94,15 @@ impl LiveLesson {
     }
 }
 
-impl LiveLessonDriver for LiveLesson {
-    fn send_action(&self, action: LessonReaderAction) {
-        // Without the thread the cluster is gone, and the console ends soon.
-        let _ = self.actions.send(action);
-    }
-
-    fn take_view(&self) -> LessonView {
+impl ClusterLesson for LiveLesson {
+    fn take_view(&self) -> Option<LessonView> {
         let mut shared_view = self.shared_view.lock().unwrap_or_else(PoisonError::into_inner);
         shared_view.is_new = false;
-        shared_view.view.clone()
+        Some(shared_view.view.clone())
     }
 
     fn has_changed(&self) -> bool {
         self.shared_view.lock().unwrap_or_else(PoisonError::into_inner).is_new
-    }
-}
-
-impl ClusterLesson for LiveLesson {
-    fn take_view(&self) -> Option<LessonView> {
-        Some(LiveLessonDriver::take_view(self))
-    }
-
-    fn has_changed(&self) -> bool {
-        LiveLessonDriver::has_changed(self)
     }
 
     fn conceals_cause(&self) -> bool {
@@ -129,7 +114,8 @@ impl ClusterLesson for LiveLesson {
     }
 
     fn handle_action(&self, action: &LessonReaderAction) {
-        self.send_action(action.clone());
+        // Without the thread the cluster is gone, and the console ends soon.
+        let _ = self.actions.send(action.clone());
     }
 }
 
