@@ -3,11 +3,11 @@
 //! Invariant: a list without the part of a broker never counts as a success.
 
 use crate::{
-    AdminError, Transport, check_error, fetch_metadata, format_broker_ids, from_wire_broker_id,
-    with_retries,
+    AdminError, Transport, check_error, fetch_metadata, from_wire_broker_id, with_retries,
 };
 use kafka_protocol::messages::MetadataResponse;
 use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_command::values::join_ids_or_none;
 use kafkarium_command::{PartialResult, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -67,7 +67,7 @@ fn ask_once(
     }
 
     let noun = if silent.len() == 1 { "broker" } else { "brokers" };
-    let missing = format!("the {items} of {noun} {} are missing", format_broker_ids(&silent));
+    let missing = format!("the {items} of {noun} {} are missing", join_ids_or_none(&silent));
     let failure = first_error
         .map(|error| AdminError { reason: format!("{missing}: {}", error.reason), ..error });
     Ok(BrokerResponses { metadata, responses, failure })

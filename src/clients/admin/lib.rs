@@ -663,15 +663,6 @@ fn to_wire_broker_id(id: BrokerId) -> m::BrokerId {
     m::BrokerId(id.0)
 }
 
-/// `1,2,3`, or `none`.
-fn format_broker_ids(brokers: &[BrokerId]) -> String {
-    if brokers.is_empty() {
-        "none".to_owned()
-    } else {
-        kafkarium_command::values::join_ids(brokers)
-    }
-}
-
 /// The warning for partitions whose leaders have not returned offsets; `None` without any.
 /// `values` is what is unknown of them, in the plural.
 pub fn unknown_offsets_warning(values: &str, partitions: &[String]) -> Option<String> {

@@ -3,9 +3,9 @@
 //! Not here: their requests (`topics`).
 
 use crate::configs::AlterOutcome;
-use crate::{format_broker_ids, format_if_known, unknown_offsets_warning};
+use crate::{format_if_known, unknown_offsets_warning};
 use kafkarium_base::format::{format_counted_noun, format_table};
-use kafkarium_command::values::KeyValueArg;
+use kafkarium_command::values::{KeyValueArg, join_ids_or_none};
 use kafkarium_command::{NameListArgs, Reply};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
@@ -109,15 +109,15 @@ impl PartitionDescription {
     fn to_text(&self, topic: &str) -> String {
         let eligible = match self.eligible_leaders.as_deref() {
             None | Some([]) => String::new(),
-            Some(eligible) => format!(" · eligible {}", format_broker_ids(eligible)),
+            Some(eligible) => format!(" · eligible {}", join_ids_or_none(eligible)),
         };
         format!(
             "{topic}-{} · leader {} · epoch {} · isr {}{eligible} · replicas {} · offsets {} to {}",
             self.number,
-            format_broker_ids(self.leader.as_slice()),
+            join_ids_or_none(self.leader.as_slice()),
             self.leader_epoch,
-            format_broker_ids(&self.isr),
-            format_broker_ids(&self.replicas),
+            join_ids_or_none(&self.isr),
+            join_ids_or_none(&self.replicas),
             format_if_known(self.log_start_offset),
             format_if_known(self.high_watermark),
         )

@@ -73,6 +73,16 @@ pub fn join_ids(ids: &[BrokerId]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
+/// Writes `1,2,3`, or `none`.
+pub fn join_ids_or_none(ids: &[BrokerId]) -> String {
+    if ids.is_empty() { "none".to_owned() } else { join_ids(ids) }
+}
+
+/// Writes `1, 2, 3`, or `none`, for a sentence.
+pub fn join_ids_with_spaces(ids: &[BrokerId]) -> String {
+    join_ids_or_none(ids).replace(',', ", ")
+}
+
 /// Parses an ISO 8601 timestamp, such as `2026-01-31T12:00:00+02:00`, into milliseconds since 1970
 /// UTC. A space may replace the `T` and precede the offset. Without an offset the time is UTC.
 /// Returns `None` for an invalid text or a time before 1970.

@@ -6,14 +6,14 @@
 //! Not here: moving partitions.
 
 use super::super::{
-    AdminError, Transport, format_broker_ids, format_counted_noun, from_wire_broker_ids,
-    partitions, topics,
+    AdminError, Transport, format_counted_noun, from_wire_broker_ids, partitions, topics,
 };
 use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafkarium_base::format::{format_bytes, format_duration};
 use kafkarium_client::metadata::to_topic_name;
+use kafkarium_command::values::join_ids_or_none;
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -205,9 +205,9 @@ impl ReassignmentList {
         format!(
             "{} · replicas {} · adding {} · removing {}{copied}{waits}",
             moving.partition,
-            format_broker_ids(&moving.replicas),
-            format_broker_ids(&moving.adding),
-            format_broker_ids(&moving.removing)
+            join_ids_or_none(&moving.replicas),
+            join_ids_or_none(&moving.adding),
+            join_ids_or_none(&moving.removing)
         )
     }
 

@@ -39,6 +39,7 @@ use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::{ClientFaultCommand, ClientRequestCounts};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
+use kafkarium_command::values::join_ids_with_spaces;
 use kafkarium_command::{
     BrokerSelector, CertCommand, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand,
     DiskFaultCommand, GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply, TopicCommand,
@@ -518,11 +519,6 @@ fn resolve_partition(
     found.ok_or_else(|| format!("there is no partition {named}"))
 }
 
-/// `1, 2, 3`.
-fn format_ids(ids: &[BrokerId]) -> String {
-    ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
-}
-
 /// `broker 1`, `brokers 1, 3 and controller 101`.
 fn format_nodes(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
     let (controllers, brokers): (Vec<BrokerId>, Vec<BrokerId>) =
@@ -532,8 +528,8 @@ fn format_nodes(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
     for (noun, ids) in [("broker", brokers), ("controller", controllers)] {
         match ids.len() {
             0 => {}
-            1 => parts.push(format!("{noun} {}", format_ids(&ids))),
-            _ => parts.push(format!("{noun}s {}", format_ids(&ids))),
+            1 => parts.push(format!("{noun} {}", join_ids_with_spaces(&ids))),
+            _ => parts.push(format!("{noun}s {}", join_ids_with_spaces(&ids))),
         }
     }
     parts.join(" and ")

@@ -11,7 +11,7 @@ mod syntax;
 
 pub(crate) use syntax::COMPARISONS;
 
-use super::values::{PartitionArg, join_ids};
+use super::values::{PartitionArg, join_ids, join_ids_or_none};
 use crate::broker_selector::ReplicaSelector;
 use crate::{Acks, BrokerSelector};
 use kafkarium_base::config::TopicConfig;
@@ -643,7 +643,7 @@ impl ClusterPredicate {
             _ => {
                 return PredicateResult {
                     holds: false,
-                    observed: format!("{selector} is {}", format_ids(&ids)),
+                    observed: format!("{selector} is {}", join_ids_or_none(&ids)),
                 };
             }
         }
@@ -688,7 +688,7 @@ impl ClusterPredicate {
                     subject_text,
                     observed,
                     |observed| same(observed) != *negated,
-                    |ids| format_ids(ids),
+                    |ids| join_ids_or_none(ids),
                 )
             }
             ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
@@ -857,10 +857,6 @@ fn sorted_broker_ids(ids: &[BrokerId]) -> Vec<BrokerId> {
 
 fn format_optional_id(id: &Option<BrokerId>) -> String {
     id.map_or_else(|| "none".to_owned(), |id| id.to_string())
-}
-
-fn format_ids(ids: &[BrokerId]) -> String {
-    if ids.is_empty() { "none".to_owned() } else { join_ids(ids) }
 }
 
 fn format_names(names: &[String]) -> String {

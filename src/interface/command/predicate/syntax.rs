@@ -3,11 +3,12 @@
 use super::{
     ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric,
     PipelinePredicateDirection, PredicateGroupState, ReplicaListKind, RequestCountCondition,
-    SUBJECTS, format_broker_suffix, format_ids, format_names, format_optional_id,
+    SUBJECTS, format_broker_suffix, format_names, format_optional_id,
 };
 use crate::BrokerSelector;
 use crate::client_faults::parse_client_api;
 use crate::quoting::{phrase_word, split_phrase, unquoted_chars};
+use crate::values::join_ids_or_none;
 use crate::values::{parse_broker_id, parse_broker_ids};
 use std::fmt;
 use std::str::FromStr;
@@ -216,7 +217,13 @@ impl fmt::Display for ClusterPredicate {
                 write!(f, "controller {} {}", sign(negated), format_optional_id(broker))
             }
             ClusterPredicate::ReplicaList { list, partition, negated, brokers } => {
-                write!(f, "{} {partition} {} {}", list.name(), sign(negated), format_ids(brokers))
+                write!(
+                    f,
+                    "{} {partition} {} {}",
+                    list.name(),
+                    sign(negated),
+                    join_ids_or_none(brokers)
+                )
             }
             ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
                 write!(

@@ -11,6 +11,7 @@ use crate::numbers::{UNKNOWN, format_offset};
 use crate::pen::{Pen, width, wrap};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
+use kafkarium_command::values::join_ids_with_spaces;
 use kafkarium_view::{
     BrokerId, ClusterView, PartitionDetailView, PartitionWriteState, ProducerDetailView,
     ReplicaLogView,
@@ -137,7 +138,7 @@ impl ReplicaSetRow {
         note: &str,
     ) -> ReplicaSetRow {
         let value =
-            if brokers.is_empty() { UNKNOWN.to_owned() } else { format_broker_ids(brokers) };
+            if brokers.is_empty() { UNKNOWN.to_owned() } else { join_ids_with_spaces(brokers) };
         ReplicaSetRow { label, value, role, note: note.to_owned(), note_role: ColorRole::Dim }
     }
 }
@@ -284,11 +285,6 @@ fn transaction_cell(producer: &ProducerDetailView) -> Cell<'static> {
         (Some(id), None) => Cell::new(format!("none open: {id}"), ColorRole::Dim),
         (None, None) => Cell::new("– idempotent", ColorRole::Dim),
     }
-}
-
-pub(super) fn format_broker_ids(brokers: &[BrokerId]) -> String {
-    let ids: Vec<String> = brokers.iter().map(ToString::to_string).collect();
-    if ids.is_empty() { "none".to_owned() } else { ids.join(", ") }
 }
 
 #[cfg(test)]

@@ -11,7 +11,6 @@
 //! partition is drawn.
 
 use super::layout::{PartitionScreenLayout, current_layout};
-use super::tables::format_broker_ids;
 use super::{PartitionScreen, tables, tracks, truncation};
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
@@ -20,6 +19,7 @@ use crate::numbers::{UNKNOWN, format_count, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_partition_name, width};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::offset_axis::OffsetAxis;
+use kafkarium_command::values::join_ids_with_spaces;
 use kafkarium_view::{BrokerId, ClusterView, PartitionDetailView, ViewTimeMode};
 use ratatui::layout::{Position, Rect};
 
@@ -200,7 +200,7 @@ fn summary_pieces(
         styled(format!("{gap}epoch "), dim),
         styled(detail.leader_epoch.to_string(), strong),
         styled(format!("{gap}ISR "), dim),
-        styled(format_broker_ids(&detail.isr), isr_style),
+        styled(join_ids_with_spaces(&detail.isr), isr_style),
     ]);
     if in_sync.is_metadata_outdated() {
         let source = if is_narrow { "" } else { " in the metadata" };

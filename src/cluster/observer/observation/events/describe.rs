@@ -13,7 +13,7 @@ use super::super::disk_loss::ObservedDiskRecordLoss;
 use super::event_ring::NewClusterEvent;
 use kafkarium_base::format::{format_counted_noun, format_thousands};
 use kafkarium_command::access::AclResource;
-use kafkarium_command::values::join_ids;
+use kafkarium_command::values::join_ids_or_none;
 use kafkarium_engine::log::CleanerStats;
 use kafkarium_engine::observe::{
     BrokerEvent, CausalEventId, EventKind, FailoverDifference, GroupCoordinatorEvent,
@@ -51,11 +51,6 @@ pub(crate) fn describe_process_state(
         // broker.
         BrokerState::Running | BrokerState::Fenced | BrokerState::Unknown => return None,
     })
-}
-
-/// A list of brokers: `2,5`, or `none`.
-fn format_broker_ids(brokers: &[BrokerId]) -> String {
-    if brokers.is_empty() { "none".to_owned() } else { join_ids(brokers) }
 }
 
 /// A range of offsets, as far as its end is known.
@@ -149,7 +144,7 @@ impl Observer {
                 self.describe_compaction(event.id.broker, *partition, stats)
             }
             EventKind::ReassignmentDone { partition, replicas } => {
-                let what = format!("moved to {}", format_broker_ids(replicas));
+                let what = format!("moved to {}", join_ids_or_none(replicas));
                 self.describe_partition_change(*partition, &what)
             }
             EventKind::KafkaDiffers { partition, difference } => {
@@ -436,7 +431,7 @@ impl Observer {
                 }
                 EventDescription::new(
                     TimelineKind::ConfigChanged,
-                    format!("the quorum's voters are {}", format_broker_ids(voters)),
+                    format!("the quorum's voters are {}", join_ids_or_none(voters)),
                 )
             }
             EventKind::TopicCreated { topic, partitions, .. } => {
@@ -646,8 +641,7 @@ impl Observer {
 
         let name = self.partitions.get(id)?.name.clone();
         let kind = if shrunk { TimelineKind::IsrShrunk } else { TimelineKind::IsrExpanded };
-        let text =
-            format!("{name} ISR {} → {}", format_broker_ids(&before), format_broker_ids(isr));
+        let text = format!("{name} ISR {} → {}", join_ids_or_none(&before), join_ids_or_none(isr));
 
         let changed = if shrunk {
             before.iter().find(|broker| !isr.contains(broker))

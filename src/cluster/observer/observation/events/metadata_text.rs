@@ -6,11 +6,11 @@
 
 use kafkarium_base::format::format_thousands;
 use kafkarium_base::secrets;
-use kafkarium_command::values::join_ids;
+use kafkarium_command::values::join_ids_or_none;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
 use kafkarium_engine::quorum::MetadataLogEntry;
-use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_protocol::ids::TopicId;
 
 /// The sources of topic names: metadata that may be older or newer than the record, and the records
 /// beside it.
@@ -40,10 +40,6 @@ impl MetadataRecordTopicNames<'_> {
     }
 }
 
-fn format_broker_ids(brokers: &[BrokerId]) -> String {
-    if brokers.is_empty() { "none".to_owned() } else { join_ids(brokers) }
-}
-
 /// The text of a record.
 pub(crate) fn describe_record(
     record: &MetadataRecord,
@@ -54,7 +50,7 @@ pub(crate) fn describe_record(
             format!("{leader} leads the quorum in epoch {epoch}")
         }
         MetadataRecord::Voters { voters } => {
-            format!("voters are {}", format_broker_ids(&voters.keys().copied().collect::<Vec<_>>()))
+            format!("voters are {}", join_ids_or_none(&voters.keys().copied().collect::<Vec<_>>()))
         }
         MetadataRecord::Feature { name, level } => format!("feature {name} = {level}"),
         MetadataRecord::RegisterBroker { broker, broker_epoch, .. } => {
@@ -76,7 +72,7 @@ pub(crate) fn describe_record(
         MetadataRecord::RemoveTopic { id } => format!("{} deleted", names.topic_name(*id)),
         MetadataRecord::Partition { topic, partition, state } => {
             let name = names.topic_name(*topic);
-            let replicas = format_broker_ids(&state.replicas);
+            let replicas = join_ids_or_none(&state.replicas);
             format!("{name}-{partition} created on {replicas}")
         }
         MetadataRecord::PartitionChange { topic, partition, state } => {
@@ -136,13 +132,13 @@ fn describe_partition_state(state: &PartitionState) -> String {
         .leader
         .map_or_else(|| "has no leader".to_owned(), |leader| format!("led by {leader}"));
     let mut text =
-        format!("{leader}, epoch {}, ISR {}", state.leader_epoch, format_broker_ids(&state.isr));
+        format!("{leader}, epoch {}, ISR {}", state.leader_epoch, join_ids_or_none(&state.isr));
 
     for (word, brokers) in
         [("ELR", &state.elr), ("adding", &state.adding), ("removing", &state.removing)]
     {
         if !brokers.is_empty() {
-            text.push_str(&format!(", {word} {}", format_broker_ids(brokers)));
+            text.push_str(&format!(", {word} {}", join_ids_or_none(brokers)));
         }
     }
     text
@@ -151,6 +147,7 @@ fn describe_partition_state(state: &PartitionState) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafkarium_protocol::ids::BrokerId;
     use std::sync::Arc;
     use uuid::Uuid;
 
