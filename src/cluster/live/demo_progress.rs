@@ -3,7 +3,7 @@
 //! Not here: the start itself (`cluster/common/execute/demo.rs`).
 
 use crate::LiveCluster;
-use kafkarium_cluster::execute::ClusterCommandHost;
+use kafkarium_cluster::execute::HostQueries;
 use kafkarium_command::{ClusterPredicate, Command, DEMO_TOPICS};
 use kafkarium_workload::demo::{CONSUMER_COUNT, FALLBACK_GROUP, GROUP};
 

@@ -16,8 +16,9 @@ use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
 use kafkarium_cluster::execute::{
     AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
-    ClusterCommandHost, CommandError, ExecutedCommand, FaultEvent, HostIdentity, HostKind,
-    ObservationTime, execute_undoable, read_status, required_report_scope,
+    ClusterCommandHost, CommandError, ExecutedCommand, FaultEvent, HostClients, HostFaults,
+    HostIdentity, HostKind, HostLifecycle, HostNodes, HostQueries, HostTime, ObservationTime,
+    execute_undoable, read_status, required_report_scope,
 };
 use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
 use kafkarium_cluster::status::ClusterStatus;
@@ -188,7 +189,9 @@ impl ClusterCommandHost for LiveCluster {
             _ => return None,
         })
     }
+}
 
+impl HostNodes for LiveCluster {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
         // A role that is elected may be vacant for a moment, so the command waits for it.
         let is_elected = match selector {
@@ -220,6 +223,53 @@ impl ClusterCommandHost for LiveCluster {
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
 
+    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
+        self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+        Some(Arc::clone(self.inner.host.lock_observer().observer.metadata_image()))
+    }
+
+    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessRunState> {
+        self.inner.lock_brokers().get(&id).map(|slot| {
+            match (is_broker_alive(slot), slot.status.is_suspended()) {
+                (false, _) => BrokerProcessRunState::Ended,
+                (true, true) => BrokerProcessRunState::Suspended,
+                (true, false) => BrokerProcessRunState::Running,
+            }
+        })
+    }
+
+    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
+        let directory = self.inner.lock_brokers().get(&id)?.member.directory;
+        let is_initial_voter = self.inner.lock_manifest().initial_voters().contains_key(&id);
+        Some((directory, is_initial_voter))
+    }
+
+    fn node_ids(&mut self) -> Vec<BrokerId> {
+        self.inner.lock_brokers().keys().copied().collect()
+    }
+
+    fn is_dedicated_controller(&self, id: BrokerId) -> bool {
+        self.inner.lock_manifest().controllers().iter().any(|member| member.id == id)
+    }
+
+    fn quorum_request_timeout_ms(&self) -> u64 {
+        self.inner.config.quorum_request_timeout_ms
+    }
+
+    fn identity(&self) -> HostIdentity {
+        let cluster_id = Some(self.inner.lock_manifest().cluster_id().to_owned());
+        HostIdentity { host_kind: HostKind::Live, cluster_id }
+    }
+
+    fn list_nodes(&mut self) -> Vec<BrokerListCommandRow> {
+        self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+        let observer = &self.inner.host.lock_observer().observer;
+        let cards = [observer.broker_cards(1), observer.controller_cards()].concat();
+        cards.iter().map(Into::into).collect()
+    }
+}
+
+impl HostQueries for LiveCluster {
     fn query_state<T>(
         &mut self,
         scope: &ClusterReportScope,
@@ -311,58 +361,15 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.workload.read_existing_records(request, max)
     }
 
-    fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
-        self.poll_until(within, |cluster| {
-            let result = cluster.clone().evaluate(predicate);
-            Polled { is_done: result.holds, value: result }
-        })
+    fn with_awaited_metadata<T>(
+        &mut self,
+        access: impl FnOnce(&mut Option<AwaitedMetadata>) -> T,
+    ) -> T {
+        access(&mut self.inner.lock_commands().awaited)
     }
+}
 
-    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
-        self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
-        Some(Arc::clone(self.inner.host.lock_observer().observer.metadata_image()))
-    }
-
-    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessRunState> {
-        self.inner.lock_brokers().get(&id).map(|slot| {
-            match (is_broker_alive(slot), slot.status.is_suspended()) {
-                (false, _) => BrokerProcessRunState::Ended,
-                (true, true) => BrokerProcessRunState::Suspended,
-                (true, false) => BrokerProcessRunState::Running,
-            }
-        })
-    }
-
-    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
-        let directory = self.inner.lock_brokers().get(&id)?.member.directory;
-        let is_initial_voter = self.inner.lock_manifest().initial_voters().contains_key(&id);
-        Some((directory, is_initial_voter))
-    }
-
-    fn node_ids(&mut self) -> Vec<BrokerId> {
-        self.inner.lock_brokers().keys().copied().collect()
-    }
-
-    fn is_dedicated_controller(&self, id: BrokerId) -> bool {
-        self.inner.lock_manifest().controllers().iter().any(|member| member.id == id)
-    }
-
-    fn quorum_request_timeout_ms(&self) -> u64 {
-        self.inner.config.quorum_request_timeout_ms
-    }
-
-    fn identity(&self) -> HostIdentity {
-        let cluster_id = Some(self.inner.lock_manifest().cluster_id().to_owned());
-        HostIdentity { host_kind: HostKind::Live, cluster_id }
-    }
-
-    fn list_nodes(&mut self) -> Vec<BrokerListCommandRow> {
-        self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
-        let observer = &self.inner.host.lock_observer().observer;
-        let cards = [observer.broker_cards(1), observer.controller_cards()].concat();
-        cards.iter().map(Into::into).collect()
-    }
-
+impl HostLifecycle for LiveCluster {
     fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode) {
         match mode {
             BrokerStopMode::Stop => self.inner.stop_broker(id),
@@ -417,6 +424,16 @@ impl ClusterCommandHost for LiveCluster {
     fn remove_broker(&mut self, id: BrokerId) -> Result<(), String> {
         self.inner.remove_broker(id).map(drop).map_err(|error| error.to_string())
     }
+}
+
+impl HostClients for LiveCluster {
+    fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {
+        Box::new(&self.inner.workload)
+    }
+
+    fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
+        Ok(Box::new(self.tcp_transport()?))
+    }
 
     fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize {
         self.inner.disconnect_clients(client, broker)
@@ -442,40 +459,9 @@ impl ClusterCommandHost for LiveCluster {
     fn request_counts(&mut self) -> ClientRequestCounts {
         self.inner.host.lock_request_counts().clone()
     }
+}
 
-    fn corrupt_data(
-        &mut self,
-        id: BrokerId,
-        partition: Option<PartitionId>,
-        offset: Option<i64>,
-    ) -> Result<String, String> {
-        self.inner.corrupt_disk(id, partition, offset)
-    }
-
-    fn heal_count(&mut self) -> u64 {
-        self.inner.lock_commands().heal_count
-    }
-
-    fn cluster_time(&self) -> kafkarium_base::time::Instant {
-        self.inner.host.clock.now()
-    }
-
-    fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool {
-        let is_healed = self.poll_until(time, |cluster| {
-            let is_healed = cluster.inner.lock_commands().heal_count > heals;
-            Polled { is_done: is_healed, value: is_healed }
-        });
-        !is_healed
-    }
-
-    fn interrupt_chaos(&mut self) {
-        self.inner.lock_commands().heal_count += 1;
-    }
-
-    fn is_paused(&self) -> bool {
-        self.inner.host.clock.is_paused()
-    }
-
+impl HostFaults for LiveCluster {
     fn with_faults<T>(&mut self, access: impl FnOnce(&mut FaultSet) -> T) -> T {
         self.inner.host.with_faults(access)
     }
@@ -492,18 +478,45 @@ impl ClusterCommandHost for LiveCluster {
         access(&mut self.inner.lock_commands().undo)
     }
 
-    fn with_awaited_metadata<T>(
+    fn corrupt_data(
         &mut self,
-        access: impl FnOnce(&mut Option<AwaitedMetadata>) -> T,
-    ) -> T {
-        access(&mut self.inner.lock_commands().awaited)
+        id: BrokerId,
+        partition: Option<PartitionId>,
+        offset: Option<i64>,
+    ) -> Result<String, String> {
+        self.inner.corrupt_disk(id, partition, offset)
+    }
+}
+
+impl HostTime for LiveCluster {
+    fn cluster_time(&self) -> kafkarium_base::time::Instant {
+        self.inner.host.clock.now()
     }
 
-    fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {
-        Box::new(&self.inner.workload)
+    fn is_paused(&self) -> bool {
+        self.inner.host.clock.is_paused()
     }
 
-    fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
-        Ok(Box::new(self.tcp_transport()?))
+    fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
+        self.poll_until(within, |cluster| {
+            let result = cluster.clone().evaluate(predicate);
+            Polled { is_done: result.holds, value: result }
+        })
+    }
+
+    fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool {
+        let is_healed = self.poll_until(time, |cluster| {
+            let is_healed = cluster.inner.lock_commands().heal_count > heals;
+            Polled { is_done: is_healed, value: is_healed }
+        });
+        !is_healed
+    }
+
+    fn heal_count(&mut self) -> u64 {
+        self.inner.lock_commands().heal_count
+    }
+
+    fn interrupt_chaos(&mut self) {
+        self.inner.lock_commands().heal_count += 1;
     }
 }

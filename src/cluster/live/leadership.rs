@@ -11,7 +11,7 @@ use crate::handle::LiveCluster;
 use crate::history::{BrokerOrHostEvent, HostHistoryEvent};
 use crate::mailbox::PriorityMailboxMessage;
 use crate::supervisor::Supervisor;
-use kafkarium_cluster::execute::ClusterCommandHost;
+use kafkarium_cluster::execute::HostClients;
 use kafkarium_command::values::PartitionArg;
 use kafkarium_command::{Command, ElectCommand};
 use kafkarium_engine::broker::Broker;

@@ -7,7 +7,7 @@
 //! (`sim_lesson`).
 
 use crate::{ClusterLesson, LessonHost, LessonSession};
-use kafkarium_cluster::execute::{ClusterCommandHost, read_status};
+use kafkarium_cluster::execute::{HostQueries, read_status};
 use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{ClusterPredicate, Command, Reply, StatusOptions};

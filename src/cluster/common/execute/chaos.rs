@@ -11,7 +11,7 @@
 //! (`sim/faults`).
 
 use super::undo::undo_fault;
-use super::{ClusterCommandHost, CommandError, CommandResult, execute};
+use super::{ClusterCommandHost, CommandError, CommandResult, HostQueries, HostTime, execute};
 use kafkarium_base::prng::Prng;
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_duration_arg;
@@ -197,7 +197,7 @@ fn execute_line(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), St
 /// cluster. `heals` is the count of `heal` at the start of `chaos`. `seed` and `after`, the last
 /// fault, are for the error.
 fn wait_for_recovery(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostQueries + HostTime),
     heals: u64,
     seed: u64,
     after: &str,

@@ -1,6 +1,6 @@
 //! Commands that are aimed at clients: `disconnect`, `rebalance`, `evict` and `requests`.
 
-use super::{ClusterCommandHost, CommandError, CommandResult, check_brokers_exist};
+use super::{CommandError, CommandResult, HostClients, check_brokers_exist};
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_base::groups::{NamedMember, member_label};
 use kafkarium_command::client_faults::matches_id;
@@ -10,7 +10,7 @@ use serde_json::json;
 use std::sync::Arc;
 
 pub(super) fn disconnect(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostClients,
     client: &str,
     broker: Option<BrokerId>,
 ) -> CommandResult {
@@ -24,18 +24,14 @@ pub(super) fn disconnect(
     }
 }
 
-pub(super) fn rebalance(host: &mut impl ClusterCommandHost, group: &str) -> CommandResult {
+pub(super) fn rebalance(host: &mut impl HostClients, group: &str) -> CommandResult {
     let (coordinator, _) = find_members(host, group)?;
     host.force_rebalance(coordinator, group, Vec::new())?;
     Ok(Reply::success(format!("{group} rebalances.")))
 }
 
 /// Removes the members whose ids match the pattern `member`, or else the one with that name.
-pub(super) fn evict(
-    host: &mut impl ClusterCommandHost,
-    group: &str,
-    member: &str,
-) -> CommandResult {
+pub(super) fn evict(host: &mut impl HostClients, group: &str, member: &str) -> CommandResult {
     let (coordinator, all) = find_members(host, group)?;
     let ids = all.iter().map(|one| Arc::clone(&one.id));
     let mut members: Vec<Arc<str>> = ids.filter(|id| matches_id(member, id)).collect();
@@ -69,7 +65,7 @@ fn find_by_name(
 
 /// The coordinator and the members of a group that has some.
 fn find_members(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostClients,
     group: &str,
 ) -> Result<(BrokerId, Vec<NamedMember>), CommandError> {
     let no_members = || CommandError::Failed(format!("{group} has no members"));
@@ -88,7 +84,7 @@ fn find_members(
     if members.is_empty() { Err(no_members()) } else { Ok((coordinator, members)) }
 }
 
-pub(super) fn list_requests(host: &mut impl ClusterCommandHost, pattern: &str) -> Reply {
+pub(super) fn list_requests(host: &mut impl HostClients, pattern: &str) -> Reply {
     let counts = host.request_counts();
     let mut rows = Vec::new();
     let mut requests = Vec::new();

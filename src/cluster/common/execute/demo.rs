@@ -2,7 +2,7 @@
 //!
 //! Not here: its records and consumers (`workload/demo/mod.rs`).
 
-use super::ClusterCommandHost;
+use super::{HostClients, HostQueries};
 use kafkarium_admin::groups::offsets::fetch_committed_offsets;
 use kafkarium_command::{DEMO_TOPICS, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -16,7 +16,7 @@ use kafkarium_workload::demo::{self, DemoScope, FALLBACK_GROUP, GROUP};
 /// How many of a topic's oldest records are read to find one of the workload.
 const SAMPLE_RECORDS: usize = 20;
 
-pub(super) fn execute_demo(host: &mut impl ClusterCommandHost) -> Reply {
+pub(super) fn execute_demo(host: &mut (impl HostClients + HostQueries)) -> Reply {
     match start_demo(host) {
         Ok(None) => Reply::success(format!(
             "The demo workload writes orders, payments and clicks; `produce stop {DEMO}` ends it."
@@ -32,7 +32,7 @@ pub(super) fn execute_demo(host: &mut impl ClusterCommandHost) -> Reply {
 ///
 /// # Errors
 /// If it runs already, or other applications have all of its topics.
-pub fn start_demo(host: &mut impl ClusterCommandHost) -> Result<Option<String>, String> {
+pub fn start_demo(host: &mut (impl HostClients + HostQueries)) -> Result<Option<String>, String> {
     let image = host.metadata_image().unwrap_or_default();
     let names = DEMO_TOPICS.iter().map(|(name, _)| (*name).to_owned());
     let (taken, topics): (Vec<String>, Vec<String>) =
@@ -62,7 +62,7 @@ pub fn start_demo(host: &mut impl ClusterCommandHost) -> Result<Option<String>, 
 
 /// Whether a topic exists, and neither its settings nor its oldest records show that the workload
 /// has created it.
-fn is_topic_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, name: &str) -> bool {
+fn is_topic_taken(host: &mut impl HostQueries, image: &MetadataImage, name: &str) -> bool {
     let configs = image.configs.get(&ConfigResource::Topic(name.to_owned()));
     let has_config = |key: &str, value: &str| {
         configs.and_then(|all| all.get(key)).is_some_and(|own| own == value)
@@ -80,7 +80,7 @@ fn is_topic_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, nam
 /// Whether the group has members before the workload has a topic, or may have offsets of other
 /// topics.
 fn is_group_taken(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostClients,
     image: &MetadataImage,
     own_topics: &[String],
 ) -> bool {

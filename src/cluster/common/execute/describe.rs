@@ -6,7 +6,7 @@
 //! Invariant: a description that agrees with the `wait` takes the same requests and the same time
 //! as one without a `wait`, because lessons depend on simulated time.
 
-use super::{ClusterCommandHost, CommandResult};
+use super::{CommandResult, HostClients, HostQueries, HostTime};
 use kafkarium_admin::{PartitionDescription, TopicDescription, describe_topic};
 use kafkarium_base::time::Instant;
 use kafkarium_command::predicate::PartitionMetric;
@@ -36,7 +36,7 @@ pub struct AwaitedMetadata {
 }
 
 /// Keeps the present metadata if the condition that has just become true is about it.
-pub(super) fn note_awaited(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate) {
+pub(super) fn note_awaited(host: &mut (impl HostQueries + HostTime), predicate: &ClusterPredicate) {
     let leaderless = match predicate {
         ClusterPredicate::WithSelector { inner, .. } => return note_awaited(host, inner),
         ClusterPredicate::Leader { partition, .. } => {
@@ -54,7 +54,10 @@ pub(super) fn note_awaited(host: &mut impl ClusterCommandHost, predicate: &Clust
 }
 
 /// Executes `topic describe`, again while its result is behind a recent `wait`.
-pub(super) fn execute_describe(host: &mut impl ClusterCommandHost, name: &str) -> CommandResult {
+pub(super) fn execute_describe(
+    host: &mut (impl HostClients + HostQueries + HostTime),
+    name: &str,
+) -> CommandResult {
     let awaited = host.with_awaited_metadata(|kept| kept.clone());
 
     // The number of attempts is limited too, because a live clock can be slow or paused.
@@ -80,7 +83,7 @@ impl AwaitedMetadata {
         &self,
         result: &Result<TopicDescription, Reply>,
         name: &str,
-        host: &mut impl ClusterCommandHost,
+        host: &mut impl HostQueries,
     ) -> bool {
         let Some(present) = host.metadata_image() else { return false };
         let description = match result {
@@ -154,7 +157,7 @@ fn has_name(image: &MetadataImage, name: &str) -> bool {
     image.topic_by_name(name).is_some() || name.parse().is_ok_and(has_partition)
 }
 
-fn has_no_live_leader(host: &mut impl ClusterCommandHost, partition: &PartitionArg) -> bool {
+fn has_no_live_leader(host: &mut impl HostQueries, partition: &PartitionArg) -> bool {
     host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.leader(partition))
         == Some(None)
 }

@@ -3,8 +3,8 @@
 
 use super::start::start_brokers;
 use super::{
-    ClusterCommandHost, CommandError, CommandResult, brokers_json, check_brokers_exist,
-    format_done_on, resolve_partition,
+    ClusterCommandHost, CommandError, CommandResult, HostClients, HostFaults, brokers_json,
+    check_brokers_exist, format_done_on, resolve_partition,
 };
 use kafkarium_base::format::format_duration;
 use kafkarium_command::LinkFaultCommand;
@@ -43,7 +43,7 @@ pub enum FaultEvent {
 
 /// Executes a command that consists of these edits.
 pub(super) fn execute_edits(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostClients + HostFaults),
     command: &Command,
     edits: &[FaultEdit],
 ) -> Result<FaultChange, CommandError> {
@@ -84,7 +84,7 @@ pub(super) fn execute_edits(
 
 /// Applies edits without an event.
 fn apply_edits(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostClients + HostFaults),
     edits: &[FaultEdit],
 ) -> Result<FaultChange, CommandError> {
     let now = host.cluster_time();
@@ -96,7 +96,7 @@ fn apply_edits(
 
 /// Lets the host apply a change of its faults. If the host refuses, this reverts the change.
 pub(super) fn apply_change(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostClients + HostFaults),
     change: &FaultChange,
     targets: &BTreeSet<FaultTarget>,
 ) -> Result<(), CommandError> {
@@ -161,7 +161,7 @@ fn category_of_new_fault(edit: &FaultEdit) -> Option<FaultCategory> {
 
 /// The reply to a command that has made these edits.
 pub(super) fn edit_reply(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostFaults,
     command: &Command,
     edits: &[FaultEdit],
 ) -> Reply {
@@ -202,7 +202,7 @@ fn edited_brokers(edits: &[FaultEdit]) -> Vec<BrokerId> {
 /// A sentence if the requests of the quorum time out on one of these links. Our timeouts are
 /// shorter than Kafka's by default.
 fn round_trip_warning(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostFaults,
     links: &[(BrokerId, BrokerId)],
 ) -> Option<String> {
     // With dedicated controllers, the quorum uses no link between two brokers.
@@ -234,7 +234,7 @@ fn round_trip_warning(
 
 /// Executes `disk corrupt`.
 pub(super) fn execute_corrupt(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostFaults,
     selector: &BrokerSelector,
     partition: Option<&PartitionArg>,
     offset: Option<i64>,
@@ -255,7 +255,7 @@ pub(super) fn execute_corrupt(
 }
 
 /// Executes `cert rotate`.
-pub(super) fn execute_cert_rotation(host: &mut impl ClusterCommandHost) -> CommandResult {
+pub(super) fn execute_cert_rotation(host: &mut (impl HostClients + HostFaults)) -> CommandResult {
     let renew = |id| FaultEdit::Heal(FaultTarget::Certificate(id));
     let edits: Vec<FaultEdit> = host
         .node_ids()
@@ -271,7 +271,7 @@ pub(super) fn execute_cert_rotation(host: &mut impl ClusterCommandHost) -> Comma
 /// Ends the faults that `is_ended` accepts without an event, because their disk, broker or consumer
 /// is gone.
 pub(super) fn remove_faults(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostClients + HostFaults),
     is_ended: impl Fn(&Fault) -> bool,
 ) -> Result<(), CommandError> {
     let edits: Vec<FaultEdit> = host.with_faults(|faults| {
@@ -283,7 +283,7 @@ pub(super) fn remove_faults(
 
 /// Ends the faults of the background consumers that a command has stopped or killed.
 pub(super) fn remove_faults_of_ended_consumers(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostClients + HostFaults),
 ) -> Result<(), CommandError> {
     for name in host.with_faults(|faults| faults.faulty_consumers()) {
         if host.workload_clients().consumer_group(&name).is_none() {

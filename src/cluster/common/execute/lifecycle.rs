@@ -4,7 +4,8 @@ use super::faults::remove_faults;
 use super::start::{start_brokers, wait_until_up};
 use super::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
-    CommandResult, brokers_json, format_nodes, format_nodes_are,
+    CommandResult, HostClients, HostFaults, HostLifecycle, HostNodes, brokers_json, format_nodes,
+    format_nodes_are,
 };
 use kafka_protocol::messages::UnregisterBrokerRequest;
 use kafkarium_admin::retry::send_idempotent_change;
@@ -73,7 +74,7 @@ pub(super) fn execute_lifecycle(
 
 /// Whether a broker is in a state in which the command makes sense.
 fn check_process_state(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostNodes,
     command: &Command,
     id: BrokerId,
 ) -> Result<(), CommandError> {
@@ -97,10 +98,7 @@ fn check_process_state(
 
 /// Whether the quorum survives new disks of these brokers: a majority of the voters has to keep
 /// theirs.
-fn check_quorum_survives(
-    host: &mut impl ClusterCommandHost,
-    wiped: &[BrokerId],
-) -> Result<(), String> {
+fn check_quorum_survives(host: &mut impl HostNodes, wiped: &[BrokerId]) -> Result<(), String> {
     let image = host.metadata_image().ok_or("no broker that knows the voters is running")?;
     // A voter whose disk was replaced has another directory id than the quorum knows.
     let mut has_its_log = |id: &BrokerId| {
@@ -216,7 +214,10 @@ pub fn broker_list_reply(
 }
 
 /// Removes a broker without replicas that is not a voter.
-fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
+fn remove_broker(
+    host: &mut (impl HostClients + HostFaults + HostLifecycle),
+    id: BrokerId,
+) -> Result<(), CommandError> {
     host.check_removal_allowed()?;
     let image = host
         .metadata_image()

@@ -7,7 +7,7 @@
 //!
 //! Not here: the grammar (`command`), requests to the cluster (`admin`), clients that commands
 //! start (`workload`), and what differs between hosts: how time passes, and the physical effects of
-//! faults.
+//! faults. `host.rs` has the traits for that.
 
 mod chaos;
 mod client_faults;
@@ -15,6 +15,7 @@ mod demo;
 mod describe;
 mod error;
 mod faults;
+mod host;
 mod lifecycle;
 pub mod pipelines;
 mod record_sample;
@@ -29,248 +30,29 @@ pub use demo::start_demo;
 pub use describe::AwaitedMetadata;
 pub use error::{CommandError, CommandResult};
 pub use faults::FaultEvent;
+pub use host::{
+    BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, HostClients, HostFaults,
+    HostLifecycle, HostNodes, HostQueries, HostTime, ObservationTime,
+};
 pub use lifecycle::{HostIdentity, HostKind, broker_list_reply};
 pub use status::read_status;
 pub use undo::{ExecutedCommand, execute_undoable};
 
-use kafkarium_admin::Transport;
 use kafkarium_base::format::capitalize;
-use kafkarium_base::groups::NamedMember;
-use kafkarium_base::time::Instant;
-use kafkarium_command::client_faults::{ClientFaultCommand, ClientRequestCounts};
-use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
+use kafkarium_command::client_faults::ClientFaultCommand;
+use kafkarium_command::predicate::{GroupMetric, PredicateResult};
 use kafkarium_command::values::join_ids_with_spaces;
 use kafkarium_command::{
     BrokerSelector, CertCommand, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand,
     DiskFaultCommand, GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply, TopicCommand,
 };
-use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_faults::{CLIENTS, FaultSet, FaultTarget, UndoStack, fault_edits};
-use kafkarium_observer::observation::ClusterDiagnosisReport;
-use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
+use kafkarium_faults::{CLIENTS, fault_edits};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::TopicTailRequest;
 use kafkarium_view::cluster_api::{ClusterReportScope, ReportItemSelection};
-use kafkarium_view::{
-    PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate, TopicTailRequest,
-};
-use kafkarium_workload::commands::{self, WorkloadLauncher};
+use kafkarium_workload::commands::{self};
 use serde_json::{Value, json};
-use std::sync::Arc;
 use std::time::Duration;
-
-/// What a broker's process does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BrokerProcessRunState {
-    Running,
-    /// It is frozen, and continues later.
-    Suspended,
-    Ended,
-}
-
-/// How a broker's process is ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BrokerStopMode {
-    /// Controlled shutdown: it hands its partitions over.
-    Stop,
-    /// kill −9.
-    Kill,
-    /// Its machine loses power.
-    PowerLoss {
-        /// A simulated disk keeps none of its unsynced writes. A live one never does.
-        loses_unsynced: bool,
-    },
-}
-
-/// How long a host observes its cluster before a diagnosis.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ObservationTime {
-    /// Not at all: the present state is enough.
-    Now,
-    /// Until the trends of lags and high watermarks are known.
-    Trends,
-    /// For this long.
-    For(Duration),
-}
-
-/// What a host can do with its brokers, their links, disks and clocks, without checking whether it
-/// makes sense.
-pub trait ClusterCommandHost {
-    /// Executes commands that only this kind of host has, or refuses them: time, single messages,
-    /// planted bugs. `None`: it is a command like any other.
-    fn execute_host_command(&mut self, command: &Command) -> Option<Reply>;
-
-    /// The brokers that a selector means now, or an error message if there is none. It waits for a
-    /// leader that is about to be elected.
-    ///
-    /// # Errors
-    /// A message if there is none.
-    fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
-    /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing,
-    /// and may be out of date.
-    fn query_state<T>(
-        &mut self,
-        scope: &ClusterReportScope,
-        query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
-    ) -> T;
-    /// Evaluates a predicate on the present state of the cluster.
-    fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        self.query_state(&required_report_scope(predicate), |cluster| predicate.explain_on(cluster))
-    }
-    /// Looks for lost records of other programs' producers, so that the next query counts them.
-    fn audit_records(&mut self) {}
-    /// The causes of the present problems.
-    ///
-    /// # Errors
-    /// If nothing observes this cluster, or it cannot be observed for that time.
-    fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError>;
-    /// The brokers that refuse records because their real disk is full.
-    fn brokers_with_full_disk(&mut self) -> Vec<BrokerId> {
-        Vec::new()
-    }
-    /// What clients do with topics. It includes `group` even if that has no members.
-    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph;
-    /// The replicas of a partition as the Partition screen shows them, without a change of any
-    /// console. `None`: there is no such partition.
-    ///
-    /// # Errors
-    /// If nothing observes this cluster.
-    fn partition_detail(
-        &mut self,
-        request: &PartitionDetailRequest,
-    ) -> Result<Option<Box<PartitionDetailView>>, CommandError>;
-    /// Reads existing records, `max` at most, and waits for none.
-    ///
-    /// # Errors
-    /// Why they cannot be read.
-    fn read_records(
-        &mut self,
-        request: &TopicTailRequest,
-        max: usize,
-    ) -> Result<TailUpdate, String>;
-    /// Lets time pass until a predicate is true, for `within` at most.
-    fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult;
-
-    /// The newest metadata that a broker has; `None` if none runs.
-    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>>;
-    /// What a broker's process does; `None` if there is no such broker.
-    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessRunState>;
-    /// The id of a broker's log directory, and whether it was a voter when the cluster was made.
-    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)>;
-    /// The brokers and the dedicated controllers.
-    fn node_ids(&mut self) -> Vec<BrokerId>;
-    fn is_dedicated_controller(&self, id: BrokerId) -> bool;
-    /// `controller.quorum.request.timeout.ms`.
-    fn quorum_request_timeout_ms(&self) -> u64;
-    /// The kind of this host, and the id of its cluster.
-    fn identity(&self) -> HostIdentity;
-    /// Every node with its state and counts, by id.
-    fn list_nodes(&mut self) -> Vec<BrokerListCommandRow>;
-
-    /// Ends a broker's process; returns when it has ended.
-    fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode);
-    /// Freezes a broker's process, or lets it continue.
-    fn set_suspended(&mut self, id: BrokerId, is_suspended: bool);
-    /// Ends a broker's process and gives it an empty disk.
-    ///
-    /// # Errors
-    /// If its folder cannot be emptied.
-    fn replace_disk(&mut self, id: BrokerId) -> Result<(), String>;
-    /// Starts a broker's process, if it has none.
-    ///
-    /// # Errors
-    /// A message if it cannot be started.
-    fn start_broker(&mut self, id: BrokerId) -> Result<(), String>;
-    /// Waits until a broker answers and is unfenced.
-    ///
-    /// # Errors
-    /// Why it is not.
-    fn wait_serving(&mut self, id: BrokerId) -> Result<(), CommandError>;
-    /// Makes another broker and starts it.
-    ///
-    /// # Errors
-    /// If there is no port or folder for it.
-    fn add_broker(&mut self) -> Result<BrokerId, String>;
-    /// Whether brokers may leave the cluster for good.
-    ///
-    /// # Errors
-    /// Why not.
-    fn check_removal_allowed(&self) -> Result<(), String> {
-        Ok(())
-    }
-    /// Forgets a broker that has ended.
-    ///
-    /// # Errors
-    /// If its folder cannot be removed.
-    fn remove_broker(&mut self, id: BrokerId) -> Result<(), String>;
-
-    /// Closes the connections of the clients that match a pattern, at one broker or at all. Returns
-    /// their number.
-    fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize;
-    /// The members of a group; `None` if the broker has not loaded it.
-    fn group_members(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<NamedMember>>;
-    /// Starts a rebalance without the evicted members.
-    ///
-    /// # Errors
-    /// If the coordinator does not respond.
-    fn force_rebalance(
-        &mut self,
-        coordinator: BrokerId,
-        group: &str,
-        evicted: Vec<Arc<str>>,
-    ) -> Result<(), CommandError>;
-    fn request_counts(&mut self) -> ClientRequestCounts;
-    /// Damages data that a broker has stored. Returns what, if it is known.
-    ///
-    /// # Errors
-    /// If there is nothing to damage.
-    fn corrupt_data(
-        &mut self,
-        id: BrokerId,
-        partition: Option<PartitionId>,
-        offset: Option<i64>,
-    ) -> Result<String, String>;
-    /// Raises [`ClusterCommandHost::heal_count`], on a host that can run `heal` beside `chaos`.
-    fn interrupt_chaos(&mut self) {}
-    /// How often `heal` was called: `chaos` ends when the number rises.
-    fn heal_count(&mut self) -> u64;
-    /// The cluster's time.
-    fn cluster_time(&self) -> Instant;
-    /// Lets time pass. Returns false, and earlier, if [`ClusterCommandHost::heal_count`] rises
-    /// above `heals`.
-    fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool;
-
-    /// Whether commands that need time have to fail. A simulated cluster advances its time for
-    /// them.
-    fn is_paused(&self) -> bool {
-        false
-    }
-
-    /// Reads or changes the active faults. [`ClusterCommandHost::apply_faults`] gives a change its
-    /// effect.
-    fn with_faults<T>(&mut self, access: impl FnOnce(&mut FaultSet) -> T) -> T;
-    /// Makes a link, disk, clock, certificate, user or consumer behave as the active faults
-    /// describe it.
-    ///
-    /// # Errors
-    /// If the cluster has no such target, or the brokers refuse.
-    fn apply_faults(&mut self, target: &FaultTarget) -> Result<(), CommandError>;
-    /// Adds the event of a command to the host's history. A simulated cluster reports each new
-    /// fault by itself, because its plan injects faults too.
-    fn report_fault_event(&mut self, _event: FaultEvent) {}
-    fn with_undo_stack<T>(&mut self, access: impl FnOnce(&mut UndoStack) -> T) -> T;
-    /// Reads or replaces what a `wait` has left for `topic describe`.
-    fn with_awaited_metadata<T>(
-        &mut self,
-        access: impl FnOnce(&mut Option<AwaitedMetadata>) -> T,
-    ) -> T;
-
-    /// The clients that commands start.
-    fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_>;
-    /// A client for requests to the brokers.
-    ///
-    /// # Errors
-    /// If no broker can be asked.
-    fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String>;
-}
 
 /// Executes a command whose brokers are resolved to ids, without an entry for `undo`.
 fn execute(host: &mut impl ClusterCommandHost, command: &Command) -> Reply {
@@ -387,7 +169,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
 }
 
 /// Executes a command that consists of requests to the brokers.
-fn execute_admin_command(host: &mut impl ClusterCommandHost, command: &Command) -> CommandResult {
+fn execute_admin_command(host: &mut impl HostClients, command: &Command) -> CommandResult {
     if let Command::Topic(TopicCommand::Delete { names, if_exists }) = command {
         let exists = |name: &&String| {
             host.metadata_image().is_some_and(|image| image.topic_by_name(name).is_some())
@@ -426,7 +208,7 @@ pub const STALL_TREND_MS: u64 = 3_000;
 pub const LAG_TREND: Duration = Duration::from_secs(18);
 
 /// Executes `produce`. The reply has a note if that has created the topic.
-fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCommand) -> Reply {
+fn execute_produce(host: &mut impl HostClients, command: &ProduceOrStopCommand) -> Reply {
     let is_missing = match command {
         ProduceOrStopCommand::Records(produce) => {
             host.metadata_image().is_some_and(|image| image.topic_by_name(&produce.topic).is_none())
@@ -439,7 +221,7 @@ fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCo
 /// Refuses a consumer that would join a share group. The coordinator would refuse it too, but a
 /// background consumer has no output to report that.
 fn reject_consumer_in_share_group(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostQueries,
     command: &ConsumeCommand,
 ) -> Result<(), CommandError> {
     let ConsumeCommand::Join(join) = command else { return Ok(()) };
@@ -460,7 +242,7 @@ fn reject_consumer_in_share_group(
 }
 
 fn execute_wait(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostQueries + HostTime),
     predicate: &ClusterPredicate,
     within: Duration,
 ) -> Reply {
@@ -500,7 +282,7 @@ pub fn required_report_scope(predicate: &ClusterPredicate) -> ClusterReportScope
 
 /// Checks that each id is a broker's, or stands for the clients.
 fn check_brokers_exist(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostNodes,
     ids: impl IntoIterator<Item = BrokerId>,
 ) -> Result<(), CommandError> {
     let unknown = ids.into_iter().find(|id| *id != CLIENTS && host.process_state(*id).is_none());
@@ -508,7 +290,7 @@ fn check_brokers_exist(
 }
 
 fn resolve_partition(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostNodes,
     named: &PartitionArg,
 ) -> Result<PartitionId, String> {
     let image = host.metadata_image();
@@ -520,7 +302,7 @@ fn resolve_partition(
 }
 
 /// `broker 1`, `brokers 1, 3 and controller 101`.
-fn format_nodes(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
+fn format_nodes(host: &impl HostNodes, ids: &[BrokerId]) -> String {
     let (controllers, brokers): (Vec<BrokerId>, Vec<BrokerId>) =
         ids.iter().partition(|id| host.is_dedicated_controller(**id));
 
@@ -536,12 +318,12 @@ fn format_nodes(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
 }
 
 /// `Done on broker 1.`
-fn format_done_on(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
+fn format_done_on(host: &impl HostNodes, ids: &[BrokerId]) -> String {
     format!("Done on {}.", format_nodes(host, ids))
 }
 
 /// `Broker 1 is`, `Brokers 1, 3 are`.
-fn format_nodes_are(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
+fn format_nodes_are(host: &impl HostNodes, ids: &[BrokerId]) -> String {
     format!(
         "{} {}",
         capitalize(&format_nodes(host, ids)),

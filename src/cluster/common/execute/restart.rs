@@ -2,8 +2,8 @@
 
 use super::start::start_brokers;
 use super::{
-    BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, CommandResult,
-    brokers_json, format_nodes_are,
+    BrokerProcessRunState, BrokerStopMode, CommandError, CommandResult, HostLifecycle, HostNodes,
+    HostQueries, HostTime, brokers_json, format_nodes_are,
 };
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::Reply;
@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Restarts brokers one after the other. The reply warns of each that has not returned to its ISRs
 /// in time.
 pub(super) fn execute_restart(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostLifecycle + HostQueries + HostTime),
     ids: &[BrokerId],
 ) -> CommandResult {
     let (running, down): (Vec<BrokerId>, Vec<BrokerId>) =
@@ -66,7 +66,7 @@ impl OutOfSyncBroker {
 /// Restarts brokers, and waits until each is in the ISR of the partitions whose `members` had it
 /// before.
 fn restart_together(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostLifecycle + HostQueries + HostTime),
     ids: &[BrokerId],
     members: fn(&PartitionState) -> &Vec<BrokerId>,
 ) -> Result<Vec<OutOfSyncBroker>, CommandError> {
@@ -90,7 +90,7 @@ fn restart_together(
 
 /// Returns the names of the partitions whose ISR a restarted broker has not joined in time.
 fn wait_for_isrs(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostNodes + HostTime),
     before: &MetadataImage,
     id: BrokerId,
     partitions: &[PartitionId],

@@ -1,7 +1,7 @@
 //! Starts brokers and waits until they serve, for `start`, `restart`, `heal` and `broker add`.
 
 use super::{
-    BrokerProcessRunState, ClusterCommandHost, CommandError, CommandResult, brokers_json,
+    BrokerProcessRunState, CommandError, CommandResult, HostLifecycle, HostQueries, brokers_json,
     format_nodes_are,
 };
 use kafkarium_command::{BrokerSelector, Reply};
@@ -9,7 +9,10 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::ClusterReportScope;
 
 /// Starts brokers and waits until all of them serve.
-pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]) -> CommandResult {
+pub(super) fn start_brokers(
+    host: &mut (impl HostLifecycle + HostQueries),
+    ids: &[BrokerId],
+) -> CommandResult {
     for id in ids {
         host.start_broker(*id)?;
     }
@@ -22,7 +25,7 @@ pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]
 /// Waits until a broker that has started serves clients. The error has what is known about the
 /// reason.
 pub(super) fn wait_until_up(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostLifecycle + HostQueries),
     id: BrokerId,
 ) -> Result<(), CommandError> {
     host.wait_serving(id).map_err(|error| match error {
@@ -34,7 +37,7 @@ pub(super) fn wait_until_up(
 }
 
 /// Whether there is a controller that could unfence a broker, and if not, which voters are missing.
-fn describe_quorum(host: &mut impl ClusterCommandHost) -> String {
+fn describe_quorum(host: &mut impl HostQueries) -> String {
     if let Some(controller) =
         host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller().flatten())
     {

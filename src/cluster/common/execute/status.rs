@@ -1,6 +1,6 @@
 //! `status` on a host with brokers: collects the values of a [`ClusterStatus`].
 
-use super::{ClusterCommandHost, CommandError, ObservationTime};
+use super::{CommandError, HostQueries, HostTime, ObservationTime};
 use crate::status::{
     ClusterStatus, HostedStatus, RecordCounts, StatusPartitionCounts, StatusSource,
 };
@@ -44,7 +44,7 @@ impl StatusMetrics {
 /// # Errors
 /// If the host cannot observe the cluster as `--why` asks.
 pub fn read_status(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostQueries + HostTime),
     options: StatusOptions,
 ) -> Result<ClusterStatus, CommandError> {
     let report =

@@ -2,7 +2,8 @@
 
 use super::faults::{apply_change, edit_json, edit_reply, execute_edits};
 use super::{
-    BrokerProcessRunState, ClusterCommandHost, CommandError, CommandResult, FaultEvent, execute,
+    BrokerProcessRunState, ClusterCommandHost, CommandError, CommandResult, FaultEvent,
+    HostClients, HostFaults, HostNodes, execute,
 };
 use kafkarium_command::{BrokerSelector, Command, Reply, parse_words, resolve_selector};
 use kafkarium_faults::{FaultChange, FaultEdit, FaultEntry, UndoAction, UndoEntry, fault_edits};
@@ -41,7 +42,7 @@ pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -
 
 /// Executes a command that edits faults, and records its change for `undo`.
 fn execute_undoable_edits(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostClients + HostFaults),
     command: &Command,
     edits: &[FaultEdit],
 ) -> CommandResult {
@@ -104,7 +105,7 @@ fn execute_opposite(host: &mut impl ClusterCommandHost, opposite: Command) -> Ex
 
 /// Removes the brokers that a later command has started, ended or removed. Returns whether anything
 /// is left to do.
-fn retain_pending_brokers(host: &mut impl ClusterCommandHost, entry: &mut UndoEntry) -> bool {
+fn retain_pending_brokers(host: &mut impl HostNodes, entry: &mut UndoEntry) -> bool {
     let (ids, state) = match entry {
         UndoEntry::Opposite(Command::Start { who: BrokerSelector::Ids(ids) }) => {
             (ids, BrokerProcessRunState::Ended)
@@ -120,7 +121,7 @@ fn retain_pending_brokers(host: &mut impl ClusterCommandHost, entry: &mut UndoEn
 
 /// Reverts the change that a command has made.
 fn revert(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostClients + HostFaults),
     command: &Command,
     change: &FaultChange,
 ) -> CommandResult {
@@ -141,7 +142,7 @@ fn revert(
 
 /// Executes `undo FAULT`, where `words` are the command of an active fault.
 pub(super) fn undo_fault(
-    host: &mut impl ClusterCommandHost,
+    host: &mut (impl HostClients + HostFaults),
     undo: &Command,
     words: &[String],
 ) -> CommandResult {

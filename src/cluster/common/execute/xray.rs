@@ -1,7 +1,7 @@
 //! `xray` outside a console: the leader epochs and batches of a partition's replicas, as text and
 //! as JSON.
 
-use super::{ClusterCommandHost, CommandError, CommandResult};
+use super::{CommandError, CommandResult, HostQueries};
 use kafkarium_base::format::format_table;
 use kafkarium_base::log_summary::BatchSummary;
 use kafkarium_command::values::join_ids;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 /// Shows every replica from an offset on. Each broker reports a limited number of batches, so the
 /// reply names the next offset.
 pub(super) fn execute_xray(
-    host: &mut impl ClusterCommandHost,
+    host: &mut impl HostQueries,
     partition: Option<&PartitionArg>,
     offset: Option<i64>,
 ) -> CommandResult {

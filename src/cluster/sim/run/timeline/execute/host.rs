@@ -14,7 +14,8 @@ use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::{
     AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
-    ClusterCommandHost, CommandError, HostIdentity, HostKind, ObservationTime,
+    ClusterCommandHost, CommandError, HostClients, HostFaults, HostIdentity, HostKind,
+    HostLifecycle, HostNodes, HostQueries, HostTime, ObservationTime,
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
@@ -94,60 +95,11 @@ impl ClusterCommandHost for SimTimeline {
             _ => return None,
         })
     }
+}
 
+impl HostNodes for SimTimeline {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
         resolve_brokers(self.world(), selector)
-    }
-
-    fn query_state<T>(
-        &mut self,
-        _: &ClusterReportScope,
-        query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
-    ) -> T {
-        query(self.world())
-    }
-
-    fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError> {
-        if matches!(time, ObservationTime::For(_)) {
-            return Err(CommandError::AlwaysObserved);
-        }
-        self.diagnosis_report().ok_or(CommandError::NoObserver)
-    }
-
-    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph {
-        build_pipeline_graph(self.world(), group)
-    }
-
-    fn partition_detail(
-        &mut self,
-        request: &PartitionDetailRequest,
-    ) -> Result<Option<Box<PartitionDetailView>>, CommandError> {
-        let mut feed = self.observer.clone().ok_or(CommandError::NoObserver)?;
-        // The first round brings the metadata of a topic that was just created.
-        feed.refresh_for_view(self.world(), ViewTimeMode::default());
-        feed.observer.select_partition_for_report(request);
-        feed.refresh_for_view(self.world(), ViewTimeMode::default());
-        Ok(feed.observer.partition_detail_view(request))
-    }
-
-    /// Reads records without a trace in the run, and without virtual time.
-    fn read_records(
-        &mut self,
-        request: &TopicTailRequest,
-        max: usize,
-    ) -> Result<TailUpdate, String> {
-        let read = SimTailReader::new(request).poll(self.world(), max);
-        if read.records.is_empty() && !read.problem.is_empty() {
-            Err(read.problem)
-        } else {
-            Ok(read)
-        }
-    }
-
-    fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
-        let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
-        advance_until(self, within_ms, |world| predicate.evaluate_on(world).holds);
-        predicate.explain_on(self.world())
     }
 
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
@@ -205,7 +157,63 @@ impl ClusterCommandHost for SimTimeline {
         };
         world.nodes.iter().map(listed).collect()
     }
+}
 
+impl HostQueries for SimTimeline {
+    fn query_state<T>(
+        &mut self,
+        _: &ClusterReportScope,
+        query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
+    ) -> T {
+        query(self.world())
+    }
+
+    fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError> {
+        if matches!(time, ObservationTime::For(_)) {
+            return Err(CommandError::AlwaysObserved);
+        }
+        self.diagnosis_report().ok_or(CommandError::NoObserver)
+    }
+
+    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph {
+        build_pipeline_graph(self.world(), group)
+    }
+
+    fn partition_detail(
+        &mut self,
+        request: &PartitionDetailRequest,
+    ) -> Result<Option<Box<PartitionDetailView>>, CommandError> {
+        let mut feed = self.observer.clone().ok_or(CommandError::NoObserver)?;
+        // The first round brings the metadata of a topic that was just created.
+        feed.refresh_for_view(self.world(), ViewTimeMode::default());
+        feed.observer.select_partition_for_report(request);
+        feed.refresh_for_view(self.world(), ViewTimeMode::default());
+        Ok(feed.observer.partition_detail_view(request))
+    }
+
+    /// Reads records without a trace in the run, and without virtual time.
+    fn read_records(
+        &mut self,
+        request: &TopicTailRequest,
+        max: usize,
+    ) -> Result<TailUpdate, String> {
+        let read = SimTailReader::new(request).poll(self.world(), max);
+        if read.records.is_empty() && !read.problem.is_empty() {
+            Err(read.problem)
+        } else {
+            Ok(read)
+        }
+    }
+
+    fn with_awaited_metadata<T>(
+        &mut self,
+        access: impl FnOnce(&mut Option<AwaitedMetadata>) -> T,
+    ) -> T {
+        access(&mut self.awaited)
+    }
+}
+
+impl HostLifecycle for SimTimeline {
     /// A broker whose controlled shutdown takes too long is killed, as by a service manager.
     fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode) {
         let run = self.run_mut();
@@ -297,6 +305,16 @@ impl ClusterCommandHost for SimTimeline {
         self.run_mut().world.remove_broker(id);
         Ok(())
     }
+}
+
+impl HostClients for SimTimeline {
+    fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {
+        Box::new(SimWorkloadControl(self))
+    }
+
+    fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
+        Ok(Box::new(SimTransport::new(self)))
+    }
 
     fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize {
         self.run_mut().world.disconnect_clients(client, broker)
@@ -324,38 +342,9 @@ impl ClusterCommandHost for SimTimeline {
     fn request_counts(&mut self) -> ClientRequestCounts {
         self.world().request_counts().clone()
     }
+}
 
-    fn corrupt_data(
-        &mut self,
-        id: BrokerId,
-        partition: Option<PartitionId>,
-        offset: Option<i64>,
-    ) -> Result<String, String> {
-        if !corrupt_disk(node_mut(self, id), partition, offset) {
-            return Err(format!("broker {id} has no such batch"));
-        }
-        if let Some(feed) = &mut self.observer {
-            feed.on_data_corrupted(&self.run.world, id);
-        }
-        Ok(String::new())
-    }
-
-    /// Nothing else heals faults while a command takes time.
-    fn heal_count(&mut self) -> u64 {
-        0
-    }
-
-    fn cluster_time(&self) -> Instant {
-        self.now()
-    }
-
-    fn sleep_unless_healed(&mut self, time: Duration, _heals: u64) -> bool {
-        advance_until(self, u64::try_from(time.as_millis()).unwrap_or(COMMAND_TIMEOUT_MS), |_| {
-            false
-        });
-        true
-    }
-
+impl HostFaults for SimTimeline {
     fn with_faults<T>(&mut self, access: impl FnOnce(&mut FaultSet) -> T) -> T {
         access(&mut self.run_mut().world.faults)
     }
@@ -383,18 +372,42 @@ impl ClusterCommandHost for SimTimeline {
         access(&mut self.undo)
     }
 
-    fn with_awaited_metadata<T>(
+    fn corrupt_data(
         &mut self,
-        access: impl FnOnce(&mut Option<AwaitedMetadata>) -> T,
-    ) -> T {
-        access(&mut self.awaited)
+        id: BrokerId,
+        partition: Option<PartitionId>,
+        offset: Option<i64>,
+    ) -> Result<String, String> {
+        if !corrupt_disk(node_mut(self, id), partition, offset) {
+            return Err(format!("broker {id} has no such batch"));
+        }
+        if let Some(feed) = &mut self.observer {
+            feed.on_data_corrupted(&self.run.world, id);
+        }
+        Ok(String::new())
+    }
+}
+
+impl HostTime for SimTimeline {
+    fn cluster_time(&self) -> Instant {
+        self.now()
     }
 
-    fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {
-        Box::new(SimWorkloadControl(self))
+    fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
+        let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
+        advance_until(self, within_ms, |world| predicate.evaluate_on(world).holds);
+        predicate.explain_on(self.world())
     }
 
-    fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
-        Ok(Box::new(SimTransport::new(self)))
+    fn sleep_unless_healed(&mut self, time: Duration, _heals: u64) -> bool {
+        advance_until(self, u64::try_from(time.as_millis()).unwrap_or(COMMAND_TIMEOUT_MS), |_| {
+            false
+        });
+        true
+    }
+
+    /// Nothing else heals faults while a command takes time.
+    fn heal_count(&mut self) -> u64 {
+        0
     }
 }
