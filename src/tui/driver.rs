@@ -228,13 +228,15 @@ impl ConsoleModelDriver {
             self.dispatch_message(backend, Msg::Tail(batch));
         }
 
-        if let Some(state) = backend.sql_state().filter(|state| !self.sql.shows_same_as(state)) {
+        if let Some(state) =
+            backend.reader().sql_state().filter(|state| !self.sql.shows_same_as(state))
+        {
             self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             self.sql = state.clone();
             self.dispatch_message(backend, Msg::Sql(state));
         }
 
-        if let Some((line, reply)) = backend.poll_read_only_reply() {
+        if let Some((line, reply)) = backend.reader().poll_read_only_reply() {
             self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             self.dispatch_message(backend, Msg::QueryReply(line, reply));
         }
@@ -312,15 +314,15 @@ impl OpenTails {
     /// Runs a command that opens or closes tails. Returns any other one.
     pub fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Cmd> {
         let closed = match cmd {
-            Cmd::Read(request) => {
-                Vec::from_iter(self.0.insert(request.direction, backend.open_tail_reader(&request)))
-            }
+            Cmd::Read(request) => Vec::from_iter(
+                self.0.insert(request.direction, backend.reader().open_tail_reader(&request)),
+            ),
             Cmd::StopReading(direction) => Vec::from_iter(self.0.remove(&direction)),
             Cmd::CloseTail => std::mem::take(&mut self.0).into_values().collect(),
             other => return Some(other),
         };
         for tail in closed {
-            backend.close_tail(tail);
+            backend.reader().close_tail(tail);
         }
         None
     }
@@ -336,7 +338,7 @@ impl OpenTails {
         let tail = *self.0.get(&direction)?;
         Some(TailUpdate {
             direction,
-            ..backend.poll_tail(tail, model.remaining_tail_capacity(direction))
+            ..backend.reader().poll_tail(tail, model.remaining_tail_capacity(direction))
         })
     }
 }
@@ -399,11 +401,11 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             None
         }
         Cmd::RunSql(query) => {
-            backend.set_sql_query(query.as_deref());
+            backend.reader().set_sql_query(query.as_deref());
             None
         }
         Cmd::Query(line) => {
-            backend.submit_read_only(&line);
+            backend.reader().submit_read_only(&line);
             None
         }
 
@@ -412,13 +414,13 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             None => Some(notice_from_result(Err("this cluster keeps no passwords".to_owned()))),
         },
         Cmd::SaveRecords(request) => {
-            Some(notice_from_result(match backend.save_records(&request) {
+            Some(notice_from_result(match backend.reader().save_records(&request) {
                 Some(_) => Ok(request.progress_text()),
                 None => Err("no client can connect to this cluster".to_owned()),
             }))
         }
         Cmd::RequestEncodings(request) => {
-            backend.poll_encodings(&request).map(|found| Msg::Encodings(request, found))
+            backend.reader().poll_encodings(&request).map(|found| Msg::Encodings(request, found))
         }
         Cmd::RequestTopics(containing) => {
             Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX)))

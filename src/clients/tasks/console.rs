@@ -11,8 +11,8 @@ use crate::encodings::EncodingsLookup;
 use crate::save_records::RecordSaver;
 use kafkarium_command::{Command, ConsoleCommandOutcome, ProduceFormInput, Reply, execute_line};
 use kafkarium_view::{
-    ConsoleCommandReply, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId,
-    TopicTailRequest,
+    ConsoleCommandReply, ConsoleReader, SaveRecordsRequest, SqlQueryState, SubmittedCommandId,
+    TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicTailRequest,
 };
 use kafkarium_workload::job::sent_record_of;
 use serde_json::Value;
@@ -59,10 +59,23 @@ impl<T> Default for ReplyChannel<T> {
     }
 }
 
+/// A cluster on sockets, as the tasks of a console need it.
+pub trait ConsoleHost: Clone + Send + Sync + 'static {
+    /// The least time between two runs of the same SQL query.
+    const SQL_MIN_INTERVAL: Duration;
+
+    /// The clients of this program.
+    fn workload(&self) -> &WorkloadTasks;
+    /// Executes a command, and waits for its reply.
+    fn execute_command(&self, command: Command) -> Reply;
+    /// The events of the cluster as JSON objects, for SQL.
+    fn event_rows(&self) -> Vec<Value>;
+}
+
 /// The commands, record readers and SQL query that a console has running against brokers on
 /// sockets.
-#[derive(Debug, Default)]
-pub struct ConsoleClientTasks {
+pub struct ConsoleClientTasks<H: ConsoleHost> {
+    host: H,
     last_id: u64,
     replies: ReplyChannel<ConsoleCommandReply>,
     /// The reply that ended [`ConsoleClientTasks::await_reply`].
@@ -77,7 +90,21 @@ pub struct ConsoleClientTasks {
     sql_query: Option<Box<dyn RunningSqlQuery>>,
 }
 
-impl ConsoleClientTasks {
+impl<H: ConsoleHost> ConsoleClientTasks<H> {
+    pub fn new(host: H) -> ConsoleClientTasks<H> {
+        ConsoleClientTasks {
+            host,
+            last_id: 0,
+            replies: ReplyChannel::default(),
+            awaited: None,
+            tails: Vec::new(),
+            background_replies: ReplyChannel::default(),
+            encodings: EncodingsLookup::default(),
+            start_sql: None,
+            sql_query: None,
+        }
+    }
+
     fn next_id(&mut self) -> SubmittedCommandId {
         self.last_id += 1;
         SubmittedCommandId(self.last_id)
@@ -116,7 +143,6 @@ impl ConsoleClientTasks {
     /// Writes the records of the produce form, or fails with `error` if that is not allowed.
     pub fn produce(
         &mut self,
-        workload: &WorkloadTasks,
         draft: &ProduceFormInput,
         error: Option<String>,
     ) -> SubmittedCommandId {
@@ -128,25 +154,12 @@ impl ConsoleClientTasks {
 
         let id = self.next_id();
         let sender = self.replies.0.clone();
-        workload.produce_from_form(draft, move |reply| {
+        self.host.workload().produce_from_form(draft, move |reply| {
             let sent_record = sent_record_of(&reply);
             let outcome = reply.into_console_outcome();
             drop(sender.send(ConsoleCommandReply { id, line, outcome, sent_record }));
         });
         id
-    }
-
-    /// Writes records to a new file.
-    pub fn save_records(
-        &mut self,
-        workload: &WorkloadTasks,
-        request: &SaveRecordsRequest,
-    ) -> SubmittedCommandId {
-        let saver = RecordSaver::new(workload, request);
-        self.spawn_command(&request.progress_text(), move || match saver.run() {
-            Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
-            Err(reason) => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
-        })
     }
 
     /// The replies since the last call.
@@ -160,65 +173,72 @@ impl ConsoleClientTasks {
             self.awaited = self.replies.1.recv_timeout(limit).ok();
         }
     }
+}
 
-    /// Starts reading records.
-    pub fn open_tail(&mut self, workload: &WorkloadTasks, request: &TopicTailRequest) -> TailId {
-        let id = workload.open_tail(request);
+impl<H: ConsoleHost> ConsoleReader for ConsoleClientTasks<H> {
+    fn poll_encodings(&mut self, request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
+        self.encodings.poll(self.host.workload(), request)
+    }
+
+    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
+        let id = self.host.workload().open_tail(request);
         self.tails.push(id);
         id
     }
 
-    /// Ends a reader.
-    pub fn close_tail(&mut self, workload: &WorkloadTasks, tail: TailId) {
-        workload.close_tail(tail);
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
+        self.host.workload().poll_tail(tail, limit)
+    }
+
+    fn close_tail(&mut self, tail: TailId) {
+        self.host.workload().close_tail(tail);
         self.tails.retain(|open| *open != tail);
     }
 
-    /// Ends all readers: the console is gone.
-    pub fn close_all_tails(&mut self, workload: &WorkloadTasks) {
-        std::mem::take(&mut self.tails).into_iter().for_each(|tail| workload.close_tail(tail));
+    fn save_records(&mut self, request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
+        let saver = RecordSaver::new(self.host.workload(), request);
+        Some(self.spawn_command(&request.progress_text(), move || match saver.run() {
+            Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
+            Err(reason) => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
+        }))
     }
 
-    /// Runs a line that the user has not typed. [`ConsoleClientTasks::take_background_reply`]
-    /// returns its reply.
-    pub fn run_in_background(
-        &self,
-        line: &str,
-        execute: impl FnOnce(Command) -> Reply + Send + 'static,
-    ) {
+    fn submit_read_only(&mut self, line: &str) {
+        let host = self.host.clone();
         let sender = self.background_replies.0.clone();
         let owned_line = line.to_owned();
         let work = move || {
-            let reply = execute_line(&owned_line, execute);
+            let reply = execute_line(&owned_line, |command| host.execute_command(command));
             drop(sender.send((owned_line, reply)));
         };
+
         if let Err(error) = Builder::new().name("question".to_owned()).spawn(work) {
-            drop(
-                self.background_replies.0.send((line.to_owned(), Reply::failed(error.to_string()))),
-            );
+            let reply = Reply::failed(error.to_string());
+            drop(self.background_replies.0.send((line.to_owned(), reply)));
         }
     }
 
-    /// The oldest reply to such a line that was not returned yet, with its line.
-    pub fn take_background_reply(&self) -> Option<(String, Reply)> {
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
         self.background_replies.1.try_recv().ok()
     }
 
-    /// Repeats an SQL query, with at least `interval` between two results. `None` ends it.
-    pub fn set_repeating_query(
-        &mut self,
-        workload: &WorkloadTasks,
-        query: Option<&str>,
-        interval: Duration,
-        event_source: EventRowsFn,
-    ) {
-        self.sql_query = query
-            .zip(self.start_sql)
-            .map(|(query, start)| start(workload, query, interval, event_source));
+    fn set_sql_query(&mut self, query: Option<&str>) {
+        let host = self.host.clone();
+        let event_rows = Arc::new(move |_: Option<&str>| Ok(host.event_rows()));
+        self.sql_query = query.zip(self.start_sql).map(|(query, start)| {
+            start(self.host.workload(), query, H::SQL_MIN_INTERVAL, event_rows)
+        });
     }
 
-    /// The state of that query.
-    pub fn sql_query_state(&self) -> Option<SqlQueryState> {
+    fn sql_state(&self) -> Option<SqlQueryState> {
         self.sql_query.as_ref().map(|query| query.state())
+    }
+}
+
+impl<H: ConsoleHost> Drop for ConsoleClientTasks<H> {
+    fn drop(&mut self) {
+        for tail in &self.tails {
+            self.host.workload().close_tail(*tail);
+        }
     }
 }

@@ -15,20 +15,18 @@ use kafkarium_command::{
     Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply,
     RunCommandDuration, command_docs, complete, parse_line,
 };
-use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
+use kafkarium_tasks::WorkloadTasks;
+use kafkarium_tasks::console::{ConsoleClientTasks, ConsoleHost, SIM_ONLY_COMMANDS, StartSqlQuery};
 use kafkarium_tasks::encodings::EncodingsLookup;
 use kafkarium_view::cluster_api::ClusterApi;
 use kafkarium_view::{
-    ClusterReplacement, ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview,
-    NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
-    SubmittedCommandId, TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary,
-    TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterReplacement, ClusterView, ConsoleBackend, ConsoleCommandReply, ConsoleReader,
+    DeleteCommandPreview, NewScramCredential, PredictedCommandEffect, SubmittedCommandId,
+    TopicSummary, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
+use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The least time between two runs of the same query: each run reads its topics again.
-const SQL_MIN_INTERVAL: Duration = Duration::from_secs(5);
 
 /// So many of the worst groups are described on every screen.
 const WATCHED_GROUPS: usize = 20;
@@ -37,7 +35,7 @@ const WATCHED_GROUPS: usize = 20;
 pub struct AttachedBackend {
     cluster: AttachedCluster,
     commands: Vec<CommandDoc>,
-    requests: ConsoleClientTasks,
+    requests: ConsoleClientTasks<AttachedCluster>,
     /// When the view was paused, in milliseconds.
     paused_at_ms: Option<u64>,
     /// The age that the last view showed, in seconds.
@@ -78,7 +76,7 @@ impl AttachedBackend {
         AttachedBackend {
             cluster: cluster.clone(),
             commands: offered_commands(cluster.node_command().as_ref()),
-            requests: ConsoleClientTasks::default(),
+            requests: ConsoleClientTasks::new(cluster.clone()),
             paused_at_ms: None,
             shown_age_s: None,
             shown_prompt: None,
@@ -101,9 +99,20 @@ impl AttachedBackend {
     }
 }
 
-impl Drop for AttachedBackend {
-    fn drop(&mut self) {
-        self.requests.close_all_tails(&self.cluster.inner.workload);
+impl ConsoleHost for AttachedCluster {
+    /// Each run reads its topics again, from a cluster that others use too.
+    const SQL_MIN_INTERVAL: Duration = Duration::from_secs(5);
+
+    fn workload(&self) -> &WorkloadTasks {
+        &self.inner.workload
+    }
+
+    fn execute_command(&self, command: Command) -> Reply {
+        self.execute(command)
+    }
+
+    fn event_rows(&self) -> Vec<Value> {
+        self.inner.lock_state().observer.event_log_json()
     }
 }
 
@@ -238,39 +247,14 @@ impl ConsoleBackend for AttachedBackend {
         self.cluster.inner.lock_state().observer.topic_summaries(containing, limit)
     }
 
-    fn poll_encodings(&mut self, request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
-        self.requests.encodings.poll(&self.cluster.inner.workload, request)
+    fn reader(&mut self) -> &mut dyn ConsoleReader {
+        &mut self.requests
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         // The form offers only existing topics.
         let refusal = self.cluster.refusal_of(&Change::Alter(Resource::topic(&draft.topic)));
-        self.requests.produce(&self.cluster.inner.workload, draft, refusal)
-    }
-
-    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
-        self.requests.open_tail(&self.cluster.inner.workload, request)
-    }
-
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
-        self.cluster.inner.workload.poll_tail(tail, limit)
-    }
-
-    fn save_records(&mut self, request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
-        Some(self.requests.save_records(&self.cluster.inner.workload, request))
-    }
-
-    fn close_tail(&mut self, tail: TailId) {
-        self.requests.close_tail(&self.cluster.inner.workload, tail);
-    }
-
-    fn submit_read_only(&mut self, line: &str) {
-        let cluster = self.cluster.clone();
-        self.requests.run_in_background(line, move |command| cluster.execute(command));
-    }
-
-    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
-        self.requests.take_background_reply()
+        self.requests.produce(draft, refusal)
     }
 
     fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
@@ -279,23 +263,6 @@ impl ConsoleBackend for AttachedBackend {
         Some(self.requests.spawn_command(&format!("user {}", new.user), move || {
             cluster.set_scram_password(&new).into_console_outcome()
         }))
-    }
-
-    fn set_sql_query(&mut self, query: Option<&str>) {
-        let cluster = self.cluster.clone();
-        let read_events = Arc::new(move |_: Option<&str>| {
-            Ok(cluster.inner.lock_state().observer.event_log_json())
-        });
-        self.requests.set_repeating_query(
-            &self.cluster.inner.workload,
-            query,
-            SQL_MIN_INTERVAL,
-            read_events,
-        );
-    }
-
-    fn sql_state(&self) -> Option<SqlQueryState> {
-        self.requests.sql_query_state()
     }
 }
 

@@ -13,9 +13,9 @@ use kafkarium_observer::observation::Observer;
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, HostCapabilities, PredictedCommandEffect,
-    SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
-    ViewRequest, ViewTimeMode,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, ConsoleReader, HostCapabilities,
+    PredictedCommandEffect, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 
@@ -117,6 +117,12 @@ impl ConsoleBackend for PlaybackBackend {
         self.reject_command(&format!("produce {}", draft.topic))
     }
 
+    fn reader(&mut self) -> &mut dyn ConsoleReader {
+        self
+    }
+}
+
+impl ConsoleReader for PlaybackBackend {
     fn open_tail_reader(&mut self, _request: &TopicTailRequest) -> TailId {
         TailId(0)
     }

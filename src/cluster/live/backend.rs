@@ -9,17 +9,18 @@
 use crate::LiveCluster;
 use kafkarium_cluster::execute::CommandError;
 use kafkarium_command::{
-    CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs,
-    complete, parse_line, resolve_selector,
+    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply,
+    command_docs, complete, parse_line, resolve_selector,
 };
-use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
+use kafkarium_tasks::WorkloadTasks;
+use kafkarium_tasks::console::{ConsoleClientTasks, ConsoleHost, SIM_ONLY_COMMANDS, StartSqlQuery};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, NewScramCredential,
-    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId,
-    TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicSummary, TopicTailRequest,
-    ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, ConsoleReader,
+    NewScramCredential, PredictedCommandEffect, SubmittedCommandId, TopicSummary, ViewChangeLevel,
+    ViewRequest, ViewTimeMode,
 };
+use serde_json::Value;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -29,14 +30,11 @@ const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(200);
 /// The minimum time between two requests for snapshots.
 const SNAPSHOT_MIN_INTERVAL: Duration = Duration::from_millis(40);
 
-/// The least time between two runs of the same query.
-const SQL_MIN_INTERVAL: Duration = Duration::from_secs(1);
-
 /// The console's backend for a live cluster.
 pub struct LiveBackend {
     cluster: LiveCluster,
     commands: Vec<CommandDoc>,
-    requests: ConsoleClientTasks,
+    requests: ConsoleClientTasks<LiveCluster>,
     _observer: Arc<ObserverThread>,
     /// Whether messages are recorded for it.
     captures_messages: bool,
@@ -57,7 +55,7 @@ impl LiveBackend {
                 .into_iter()
                 .filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str()))
                 .collect(),
-            requests: ConsoleClientTasks::default(),
+            requests: ConsoleClientTasks::new(cluster.clone()),
             captures_messages: false,
         })
     }
@@ -83,7 +81,6 @@ impl LiveBackend {
 impl Drop for LiveBackend {
     fn drop(&mut self) {
         self.set_message_capture(false);
-        self.requests.close_all_tails(&self.cluster.inner.workload);
     }
 }
 
@@ -128,6 +125,22 @@ impl LiveCluster {
         let thread = Arc::new(ObserverThread { is_stopped });
         *current = Arc::downgrade(&thread);
         Ok(thread)
+    }
+}
+
+impl ConsoleHost for LiveCluster {
+    const SQL_MIN_INTERVAL: Duration = Duration::from_secs(1);
+
+    fn workload(&self) -> &WorkloadTasks {
+        &self.inner.workload
+    }
+
+    fn execute_command(&self, command: Command) -> Reply {
+        self.execute(command)
+    }
+
+    fn event_rows(&self) -> Vec<Value> {
+        self.inner.host.lock_observer().observer.event_log_json()
     }
 }
 
@@ -242,39 +255,14 @@ impl ConsoleBackend for LiveBackend {
         self.cluster.inner.host.lock_observer().observer.topic_summaries(containing, limit)
     }
 
-    fn poll_encodings(&mut self, request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
-        self.requests.encodings.poll(&self.cluster.inner.workload, request)
+    fn reader(&mut self) -> &mut dyn ConsoleReader {
+        &mut self.requests
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
-        let inner = &self.cluster.inner;
-        let rejection = inner.host.clock.is_paused().then(|| CommandError::Paused.to_string());
-        self.requests.produce(&inner.workload, draft, rejection)
-    }
-
-    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
-        self.requests.open_tail(&self.cluster.inner.workload, request)
-    }
-
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
-        self.cluster.inner.workload.poll_tail(tail, limit)
-    }
-
-    fn save_records(&mut self, request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
-        Some(self.requests.save_records(&self.cluster.inner.workload, request))
-    }
-
-    fn close_tail(&mut self, tail: TailId) {
-        self.requests.close_tail(&self.cluster.inner.workload, tail);
-    }
-
-    fn submit_read_only(&mut self, line: &str) {
-        let cluster = self.cluster.clone();
-        self.requests.run_in_background(line, move |command| cluster.execute(command));
-    }
-
-    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
-        self.requests.take_background_reply()
+        let is_paused = self.cluster.inner.host.clock.is_paused();
+        let rejection = is_paused.then(|| CommandError::Paused.to_string());
+        self.requests.produce(draft, rejection)
     }
 
     fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
@@ -283,22 +271,5 @@ impl ConsoleBackend for LiveBackend {
         Some(self.requests.spawn_command(&format!("user {}", new.user), move || {
             cluster.set_scram_password(&new).into_console_outcome()
         }))
-    }
-
-    fn set_sql_query(&mut self, query: Option<&str>) {
-        let cluster = self.cluster.clone();
-        let event_log = Arc::new(move |_: Option<&str>| {
-            Ok(cluster.inner.host.lock_observer().observer.event_log_json())
-        });
-        self.requests.set_repeating_query(
-            &self.cluster.inner.workload,
-            query,
-            SQL_MIN_INTERVAL,
-            event_log,
-        );
-    }
-
-    fn sql_state(&self) -> Option<SqlQueryState> {
-        self.requests.sql_query_state()
     }
 }

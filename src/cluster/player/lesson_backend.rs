@@ -17,10 +17,9 @@ use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope,
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview,
-    LessonReaderAction, LessonView, NewScramCredential, PredictedCommandEffect, SaveRecordsRequest,
-    SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest,
-    TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, ConsoleReader,
+    DeleteCommandPreview, LessonReaderAction, LessonView, NewScramCredential,
+    PredictedCommandEffect, SubmittedCommandId, TopicSummary, ViewChangeLevel, ViewRequest,
 };
 use serde_json::Value;
 use std::hash::{BuildHasher, RandomState};
@@ -224,7 +223,7 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
     /// If the operating system gives no thread.
     pub fn open_lesson_sim(&mut self, sim: InteractiveSim) -> std::io::Result<()> {
         let lesson_sim = L::start(sim)?;
-        self.base.set_sql_query(None);
+        self.base.reader().set_sql_query(None);
         self.switch_api(lesson_sim.shared_api());
         self.lesson_sim = Some(lesson_sim);
         self.has_switched = true;
@@ -358,48 +357,16 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
         self.active_backend().topics(containing, limit)
     }
 
-    fn poll_encodings(&mut self, request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
-        self.active_backend_mut().poll_encodings(request)
+    fn reader(&mut self) -> &mut dyn ConsoleReader {
+        self.active_backend_mut().reader()
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         self.active_backend_mut().produce(draft)
     }
 
-    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
-        self.active_backend_mut().open_tail_reader(request)
-    }
-
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
-        self.active_backend_mut().poll_tail(tail, limit)
-    }
-
-    fn save_records(&mut self, request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
-        self.active_backend_mut().save_records(request)
-    }
-
-    fn close_tail(&mut self, tail: TailId) {
-        self.active_backend_mut().close_tail(tail);
-    }
-
-    fn submit_read_only(&mut self, line: &str) {
-        self.active_backend_mut().submit_read_only(line);
-    }
-
-    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
-        self.active_backend_mut().poll_read_only_reply()
-    }
-
     fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
         self.active_backend_mut().set_password(new)
-    }
-
-    fn set_sql_query(&mut self, query: Option<&str>) {
-        self.active_backend_mut().set_sql_query(query);
-    }
-
-    fn sql_state(&self) -> Option<SqlQueryState> {
-        self.active_backend().sql_state()
     }
 
     /// Opens or leaves a lesson. Any other action goes to the lesson that the console shows.

@@ -15,9 +15,9 @@ use kafkarium_command::{
 use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, PredictedCommandEffect,
-    SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
-    ViewRequest,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, ConsoleReader, LessonReaderAction,
+    PredictedCommandEffect, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest,
 };
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -297,6 +297,18 @@ impl ConsoleBackend for SimConsoleBackend {
         id.unwrap_or_else(|| self.shared.lock_sim().reject_command("produce", PANICKED_ERROR))
     }
 
+    fn apply_lesson_action(&mut self, action: LessonReaderAction) {
+        // After a panic nothing is left to do.
+        let _ = self.shared.try_with_sim(|sim| sim.apply_lesson_action(action));
+        self.shared.woken.notify_all();
+    }
+
+    fn reader(&mut self) -> &mut dyn ConsoleReader {
+        self
+    }
+}
+
+impl ConsoleReader for SimConsoleBackend {
     fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.shared.lock_sim().open_tail_reader(request)
     }
@@ -315,11 +327,5 @@ impl ConsoleBackend for SimConsoleBackend {
 
     fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
         self.shared.lock_sim().poll_read_only_reply()
-    }
-
-    fn apply_lesson_action(&mut self, action: LessonReaderAction) {
-        // After a panic nothing is left to do.
-        let _ = self.shared.try_with_sim(|sim| sim.apply_lesson_action(action));
-        self.shared.woken.notify_all();
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariants: a call blocks only while it copies the requested data. Commands and their results
 //! are data: the results arrive later through [`ConsoleBackend::take_replies`] and
-//! [`ConsoleBackend::poll_tail`]. A command is a line of the command language, never a method.
+//! [`ConsoleReader::poll_tail`]. A command is a line of the command language, never a method.
 //!
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
@@ -88,14 +88,32 @@ pub trait ConsoleBackend {
     /// At most `limit` topics whose name contains `containing`, by name, internal ones last.
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary>;
 
+    /// What the console reads beside its views.
+    fn reader(&mut self) -> &mut dyn ConsoleReader;
+
+    /// Sends records by hand. The result arrives through [`ConsoleBackend::take_replies`].
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId;
+
+    /// Lets a user log in with a password. It is not in the command language, because lines are
+    /// shown and kept. The result arrives through [`ConsoleBackend::take_replies`]. `None`: this
+    /// cluster keeps no passwords.
+    fn set_password(&mut self, _new: &NewScramCredential) -> Option<SubmittedCommandId> {
+        None
+    }
+
+    /// Handles an action of a lesson's reader. It concerns the lesson and not the cluster, so it is
+    /// no command. Hosts without a lesson ([`ClusterView::lesson`]) ignore it.
+    fn apply_lesson_action(&mut self, _action: LessonReaderAction) {}
+}
+
+/// What a console reads of a cluster beside its views: records, their schemas, and the results of
+/// queries. Nothing here changes the cluster.
+pub trait ConsoleReader {
     /// The schemas of a topic; `None` while a registry has yet to respond. Cheap: called every few
     /// milliseconds until then.
     fn poll_encodings(&mut self, _request: &TopicEncodingsRequest) -> Option<TopicEncodings> {
         Some(TopicEncodings::default())
     }
-
-    /// Sends records by hand. The result arrives through [`ConsoleBackend::take_replies`].
-    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId;
 
     /// Starts reading a topic as a consumer without a group would.
     fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId;
@@ -115,19 +133,12 @@ pub trait ConsoleBackend {
 
     /// Runs a line of the command language that changes nothing (`pipelines enrich --records`,
     /// `acl list`), for a screen. The result arrives through
-    /// [`ConsoleBackend::poll_read_only_reply`]. For hosts with a cluster.
+    /// [`ConsoleReader::poll_read_only_reply`]. For hosts with a cluster.
     fn submit_read_only(&mut self, _line: &str) {}
 
-    /// The result of a [`ConsoleBackend::submit_read_only`], once, after its line. Cheap: called
+    /// The result of a [`ConsoleReader::submit_read_only`], once, after its line. Cheap: called
     /// every few milliseconds.
     fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
-        None
-    }
-
-    /// Lets a user log in with a password. It is not in the command language, because lines are
-    /// shown and kept. The result arrives through [`ConsoleBackend::take_replies`]. `None`: this
-    /// cluster keeps no passwords.
-    fn set_password(&mut self, _new: &NewScramCredential) -> Option<SubmittedCommandId> {
         None
     }
 
@@ -140,10 +151,6 @@ pub trait ConsoleBackend {
     fn sql_state(&self) -> Option<SqlQueryState> {
         None
     }
-
-    /// Handles an action of a lesson's reader. It concerns the lesson and not the cluster, so it is
-    /// no command. Hosts without a lesson ([`ClusterView::lesson`]) ignore it.
-    fn apply_lesson_action(&mut self, _action: LessonReaderAction) {}
 }
 
 /// What has changed since the last view, which decides how often to draw.

@@ -578,15 +578,15 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
 
     /// Runs an SQL query, and prints its first result.
     fn run_sql(&mut self, query: &str) -> io::Result<()> {
-        self.backend.set_sql_query(Some(query));
+        self.backend.reader().set_sql_query(Some(query));
         let result = loop {
-            match self.backend.sql_state() {
+            match self.backend.reader().sql_state() {
                 None => break None,
                 Some(SqlQueryState { result: Some(result), .. }) => break Some(result),
                 Some(_) => std::thread::sleep(POLL_INTERVAL),
             }
         };
-        self.backend.set_sql_query(None);
+        self.backend.reader().set_sql_query(None);
 
         match result {
             Some(result) => {

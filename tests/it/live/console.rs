@@ -47,16 +47,19 @@ fn tails_that_have_read_everything_report_deleted_records() {
     let request =
         TopicTailRequest { topic: "shop".to_owned(), from: TailStart::End, ..Default::default() };
     let tails = TailDirection::BOTH.map(|direction| {
-        backend.open_tail_reader(&TopicTailRequest { direction, ..request.clone() })
+        backend.reader().open_tail_reader(&TopicTailRequest { direction, ..request.clone() })
     });
     for tail in tails {
-        eventually("the end", || (backend.poll_tail(tail, 100).left == Some(0)).then_some(()));
+        eventually("the end", || {
+            (backend.reader().poll_tail(tail, 100).left == Some(0)).then_some(())
+        });
     }
 
     execute_ok(&cluster, "topic empty shop");
     for tail in tails {
-        let offset =
-            eventually("the log start", || backend.poll_tail(tail, 0).log_start_offsets.remove(&0));
+        let offset = eventually("the log start", || {
+            backend.reader().poll_tail(tail, 0).log_start_offsets.remove(&0)
+        });
         assert_eq!(offset, 10);
     }
 }

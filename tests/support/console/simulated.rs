@@ -284,7 +284,7 @@ impl SimulatedConsole {
             self.replies.push(reply.clone());
             self.send(Msg::Reply(reply));
         }
-        if let Some((line, reply)) = self.stage.poll_read_only_reply() {
+        if let Some((line, reply)) = self.stage.reader().poll_read_only_reply() {
             self.send(Msg::QueryReply(line, reply));
         }
     }

@@ -41,9 +41,10 @@ use kafkarium_observer::observation::Observer;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, NetworkMessageRow,
-    NetworkMessagesRequest, PredictedCommandEffect, SimulationInfo, SubmittedCommandId, TailId,
-    TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, ConsoleReader, LessonReaderAction,
+    NetworkMessageRow, NetworkMessagesRequest, PredictedCommandEffect, SimulationInfo,
+    SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
+    ViewRequest, ViewTimeMode,
 };
 use kafkarium_workload::job::sent_record_of;
 use std::collections::{BTreeMap, BTreeSet};
@@ -847,20 +848,6 @@ impl ConsoleBackend for InteractiveSim {
         self.observer().topic_summaries(containing, limit)
     }
 
-    /// A query is independent of a lesson, and does not wait for it.
-    fn submit_read_only(&mut self, line: &str) {
-        let reply = match parse_line(line) {
-            Ok(command) if command.is_query() => self.execute_query(command),
-            Ok(command) => Reply::failed(format!("`{command}` is not a query")),
-            Err(error) => Reply::failed(error.to_string()),
-        };
-        self.query_reply = Some((line.to_owned(), reply));
-    }
-
-    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
-        self.query_reply.take()
-    }
-
     fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         self.handle_lesson_action(&action);
     }
@@ -879,6 +866,12 @@ impl ConsoleBackend for InteractiveSim {
         id
     }
 
+    fn reader(&mut self) -> &mut dyn ConsoleReader {
+        self
+    }
+}
+
+impl ConsoleReader for InteractiveSim {
     fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.last_id += 1;
         let id = TailId(self.last_id);
@@ -893,5 +886,19 @@ impl ConsoleBackend for InteractiveSim {
 
     fn close_tail(&mut self, tail: TailId) {
         self.tails.remove(&tail);
+    }
+
+    /// A query is independent of a lesson, and does not wait for it.
+    fn submit_read_only(&mut self, line: &str) {
+        let reply = match parse_line(line) {
+            Ok(command) if command.is_query() => self.execute_query(command),
+            Ok(command) => Reply::failed(format!("`{command}` is not a query")),
+            Err(error) => Reply::failed(error.to_string()),
+        };
+        self.query_reply = Some((line.to_owned(), reply));
+    }
+
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
+        self.query_reply.take()
     }
 }

@@ -851,6 +851,17 @@ impl ConsoleBackend for FakeCluster {
         )
     }
 
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
+        self.passwords.push(new.clone());
+        Some(SubmittedCommandId(0))
+    }
+
+    fn reader(&mut self) -> &mut dyn ConsoleReader {
+        self
+    }
+}
+
+impl ConsoleReader for FakeCluster {
     fn open_tail_reader(&mut self, _request: &TopicTailRequest) -> TailId {
         TailId(1)
     }
@@ -878,11 +889,6 @@ impl ConsoleBackend for FakeCluster {
 
     fn submit_read_only(&mut self, line: &str) {
         self.tapped.push(line.to_owned());
-    }
-
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
-        self.passwords.push(new.clone());
-        Some(SubmittedCommandId(0))
     }
 
     fn set_sql_query(&mut self, query: Option<&str>) {
