@@ -13,6 +13,7 @@
 )]
 
 use kafkarium_command::{Reply, parse_line};
+use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation};
 use kafkarium_engine::observe::{EventKind, QuorumRole};
@@ -127,7 +128,7 @@ fn start(folder: &Path) -> LiveCluster {
     };
 
     let options = ClusterOptions { first_port: FIRST_PORT, data_location, ..Default::default() };
-    let cluster = LiveCluster::start(options, data).expect("it starts");
+    let cluster = LiveCluster::start(options, StartMessages::default(), data).expect("it starts");
     assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
     cluster
 }

@@ -27,6 +27,7 @@ pub mod terminal;
 use child_process::ChildProcess;
 use kafkarium::kit::{Builder, Cluster};
 use kafkarium_command::values::KeyValueArg;
+use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::{DataDir, DataDirError};
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, TOLERANT_TIMEOUTS_MS};
 use kafkarium_live::LiveCluster;
@@ -87,7 +88,7 @@ pub fn spawn_live_cluster(
     // The system would give the port of a stopped broker to a client of another test.
     let first_port = if options.first_port == 0 { 0 } else { free_ports(options.brokers.into()) };
     let options = ClusterOptions { first_port, data_location, settings, ..options };
-    Ok(LiveCluster::start(options, open_data_dir(folder)?)?)
+    Ok(LiveCluster::start(options, StartMessages::default(), open_data_dir(folder)?)?)
 }
 
 /// The same, and waits until they are ready.

@@ -16,6 +16,7 @@ use kafkarium_command::racks::Racks;
 use kafkarium_command::setting_lists::split_setting_lists;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_compose::{ComposeCluster, ComposeError, ComposeRequest};
+use kafkarium_config::StartMessages;
 use kafkarium_config::options::{
     ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions,
     TOLERANT_TIMEOUTS_MS,
@@ -257,7 +258,8 @@ impl LiveClusterArgs {
     fn import_settings(
         &self,
         variables: &BTreeMap<String, String>,
-        options: &mut ClusterOptions,
+        options: &ClusterOptions,
+        messages: &mut StartMessages,
     ) -> Result<BrokerSettings, CliError> {
         let files = ContainerFiles::default();
         let mut paths = self.config.clone();
@@ -272,7 +274,8 @@ impl LiveClusterArgs {
                 settings.add_variables(variables, &files);
             }
         };
-        server_config::read_config_files(&paths, add_variables, options).map_err(CliError::usage)
+        server_config::read_config_files(&paths, add_variables, options, messages)
+            .map_err(CliError::usage)
     }
 
     /// The settings of `--compose`. What else the file has goes into the options, with the
@@ -281,6 +284,7 @@ impl LiveClusterArgs {
         &self,
         environment: BTreeMap<String, String>,
         options: &mut ClusterOptions,
+        messages: &mut StartMessages,
     ) -> Result<BrokerSettings, CliError> {
         let overrides = options
             .settings
@@ -309,18 +313,18 @@ impl LiveClusterArgs {
             left_out,
             other_service,
         } = cluster;
-        options.controllers_notice = controllers;
+        messages.controllers_notice = controllers;
         options.topics = topics;
         options.registry = registry;
-        options.notices = taken;
-        options.warnings = left_out;
+        messages.notices = taken;
+        messages.warnings = left_out;
 
         if options.data_location == DataDirLocation::Default {
             let file = kafkarium_compose::project_file(&self.compose[0])?;
             if let ProjectFolder::Own(folder) =
                 ProjectFolder::locate(&file, other_service.as_deref())?
             {
-                options.notices.push(format!("its data folder is {}", folder.display()));
+                messages.notices.push(format!("its data folder is {}", folder.display()));
                 options.data_location = DataDirLocation::Folder(folder);
             }
         }
@@ -328,17 +332,22 @@ impl LiveClusterArgs {
         Ok(settings)
     }
 
-    /// Builds the cluster options; fails if they contradict each other.
-    pub(crate) fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
+    /// Builds the cluster options, and what the start reports of them. Fails if they contradict
+    /// each other.
+    pub(crate) fn build_options(
+        &self,
+        demo_load: bool,
+    ) -> Result<(ClusterOptions, StartMessages), CliError> {
         let variables = process_variables();
         let mut options = self.own_options(demo_load);
+        let mut messages = StartMessages::default();
         let imported = if self.compose.is_empty() {
             if !self.from_env {
-                options.warnings.extend(server_config::unused_variables_warning(&variables));
+                messages.warnings.extend(server_config::unused_variables_warning(&variables));
             }
-            self.import_settings(&variables, &mut options)?
+            self.import_settings(&variables, &options, &mut messages)?
         } else {
-            self.import_compose(variables, &mut options)?
+            self.import_compose(variables, &mut options, &mut messages)?
         };
 
         let requested_brokers = self.brokers.or(server_config::implied_broker_count(&imported));
@@ -346,7 +355,7 @@ impl LiveClusterArgs {
         options.is_broker_count_default = requested_brokers.is_none();
 
         let remedy = if self.compose.is_empty() { "" } else { COMPOSE_REMEDY };
-        let options = server_config::apply_settings(options, imported);
+        let options = server_config::apply_settings(options, imported, &mut messages);
         let mut options = options.map_err(|error| CliError::usage(format!("{error}{remedy}")))?;
         self.timing.apply(&mut options);
         let described_brokers = options.broker_ids.len();
@@ -360,7 +369,7 @@ impl LiveClusterArgs {
             options.keep_plaintext_on_loopback().map_err(CliError::usage)?;
         }
         options.validate().map_err(CliError::usage)?;
-        Ok(options)
+        Ok((options, messages))
     }
 
     /// Whether a file or the variables bring the topics and records of a project.
@@ -431,7 +440,10 @@ mod tests {
     }
 
     fn options(line: &[&str]) -> Result<ClusterOptions, CliError> {
-        parse(line).unwrap_or_else(|error| panic!("{error}")).build_options(false)
+        parse(line)
+            .unwrap_or_else(|error| panic!("{error}"))
+            .build_options(false)
+            .map(|(options, _)| options)
     }
 
     #[test]

@@ -10,6 +10,7 @@ use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_command::quote_word;
+use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_http::HttpServer;
@@ -121,6 +122,7 @@ impl LiveClusterWithServers {
 pub(crate) fn start_cluster(
     args: &LiveClusterArgs,
     mut options: ClusterOptions,
+    mut messages: StartMessages,
 ) -> Result<LiveClusterWithServers, CliError> {
     let init_file = args.init.as_deref().map(InitFile::read).transpose()?;
     options.holds_clients =
@@ -135,7 +137,7 @@ pub(crate) fn start_cluster(
     let listener = args.http.bind()?;
     let registry_listener =
         args.registry.bind(&args.http, imported.map(|registry| registry.port))?;
-    options
+    messages
         .warnings
         .extend(listener.iter().chain(&registry_listener).filter_map(HttpListener::warning));
 
@@ -147,7 +149,7 @@ pub(crate) fn start_cluster(
 
     // Before the brokers start, because one of them may take the default port.
     let export_line = export_line(args, &options, data.folder(), &std::path::absolute(&socket)?);
-    let cluster = start_brokers(options, data)?;
+    let cluster = start_brokers(options, messages, data)?;
     cluster.set_initializing(true);
     let control = bind_control_socket(&socket, cluster.control_socket_api())
         .inspect_err(|_| cluster.shut_down())?;
@@ -232,11 +234,12 @@ pub(crate) fn bind_control_socket(
 /// Why they cannot start, with what the user can do.
 pub(crate) fn start_brokers(
     options: ClusterOptions,
+    messages: StartMessages,
     data: DataDir,
 ) -> Result<LiveCluster, CliError> {
     let has_configured_listeners = options.has_configured_listeners;
     let is_of_compose = options.project.is_some();
-    LiveCluster::start(options, data)
+    LiveCluster::start(options, messages, data)
         .map_err(|error| to_cli_error(error, has_configured_listeners, is_of_compose))
 }
 

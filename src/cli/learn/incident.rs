@@ -10,6 +10,7 @@ use crate::cli::hosting::host::{DurabilityArg, LiveClusterArgs};
 use clap::Args;
 use kafkarium_cluster::published_incident::CLUSTER_ID_PREFIX;
 use kafkarium_command::{Command, Reply, RunCommandDuration, parse_line, quote_word};
+use kafkarium_config::StartMessages;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::LiveCluster;
 use kafkarium_player::{
@@ -150,7 +151,7 @@ impl ClassArgs {
 pub(crate) fn cluster_options(
     host: &LiveClusterArgs,
     incident: &Lesson,
-) -> Result<ClusterOptions, CliError> {
+) -> Result<(ClusterOptions, StartMessages), CliError> {
     let host = LiveClusterArgs {
         brokers: Some(incident.brokers),
         dedicated_controllers: Some(incident.dedicated_controllers),
@@ -163,7 +164,8 @@ pub(crate) fn cluster_options(
         ..host.clone()
     };
     let cluster_id = Some(format!("{CLUSTER_ID_PREFIX}{}", std::process::id()));
-    Ok(ClusterOptions { timing: incident.timing, cluster_id, ..host.build_options(false)? })
+    let (options, messages) = host.build_options(false)?;
+    Ok((ClusterOptions { timing: incident.timing, cluster_id, ..options }, messages))
 }
 
 /// Starts an incident on a live cluster that is ready, and publishes it when its symptom shows.

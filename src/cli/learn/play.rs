@@ -26,6 +26,7 @@ use clap::Args;
 use kafkarium_attached::NodeCommand;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_cluster::control_socket::ControlSocketServer;
+use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
 use kafkarium_lessons::course::{COURSES, Course};
@@ -407,7 +408,7 @@ impl PlayLessonArgs {
             data.record_lock_owner(Some(std::path::absolute(socket)?)).map_err(CliError::from)?;
         }
 
-        let cluster = start_brokers(options, data)?;
+        let cluster = start_brokers(options, StartMessages::default(), data)?;
         let host = Box::new(LiveLessonHost::new(cluster.clone()));
         let mut hosted =
             LessonClusterHandle { host, cluster: Some(cluster.clone()), control: None };

@@ -54,7 +54,7 @@ impl ServeArgs {
     /// Runs the cluster until a signal arrives.
     pub(crate) fn run(&self) -> CliResult {
         let incident = self.class.load(self.seed)?;
-        let options = match &incident {
+        let (options, messages) = match &incident {
             Some(incident) => incident::cluster_options(&self.host, incident)?,
             None => self.host.build_options(false)?,
         };
@@ -64,7 +64,7 @@ impl ServeArgs {
             stop_on_stdin_close(Arc::clone(&shutdown))?;
         }
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
-        let hosted = start_cluster(&self.host, options)?;
+        let hosted = start_cluster(&self.host, options, messages)?;
         let result = serve(&hosted, incident.as_ref(), ready.as_ref(), &shutdown);
         hosted.cluster.shut_down();
         // The ready file is removed only after the brokers have stopped.

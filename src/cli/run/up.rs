@@ -13,6 +13,7 @@ use crate::cli::learn::incident::{self, ClassArgs};
 use crate::cli::learn::replay;
 use clap::{ArgGroup, Args};
 use kafkarium_command::{Command, Reply};
+use kafkarium_config::StartMessages;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_player::LessonBackend;
@@ -134,10 +135,12 @@ impl UpArgs {
             return self.run_incident(&incident, console, &shutdown);
         }
 
-        let mut options = self.host.build_options(!self.empty)?;
+        let (mut options, messages) = self.host.build_options(!self.empty)?;
         let schema_files = self.schema_files.load()?;
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
-        let Some(hosted) = self.start_on_free_ports(&mut options, &console)? else { return Ok(()) };
+        let Some(hosted) = self.start_on_free_ports(&mut options, &messages, &console)? else {
+            return Ok(());
+        };
         let cluster = &hosted.cluster;
         cluster.use_schema_files(schema_files);
 
@@ -214,10 +217,11 @@ impl UpArgs {
     fn start_on_free_ports(
         &self,
         options: &mut ClusterOptions,
+        messages: &StartMessages,
         console: &ConsoleOptions,
     ) -> Result<Option<LiveClusterWithServers>, CliError> {
         loop {
-            match hosted::start_cluster(&self.host, options.clone()) {
+            match hosted::start_cluster(&self.host, options.clone(), messages.clone()) {
                 Err(failure)
                     if failure.status == ExitStatus::PortInUse && !self.console.is_line_mode() =>
                 {
@@ -239,8 +243,8 @@ impl UpArgs {
         shutdown: &Arc<AtomicBool>,
     ) -> CliResult {
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
-        let hosted =
-            hosted::start_cluster(&self.host, incident::cluster_options(&self.host, incident)?)?;
+        let (options, messages) = incident::cluster_options(&self.host, incident)?;
+        let hosted = hosted::start_cluster(&self.host, options, messages)?;
         let cluster = &hosted.cluster;
 
         let show = || {

@@ -1,12 +1,14 @@
 //! Compose files as projects write them, for each image.
 
 use super::*;
+use kafkarium_config::StartMessages;
 use kafkarium_config::server_config::{apply_settings, implied_broker_count};
 use std::fs;
 
 /// A cluster's options, and what its start reports.
 struct Imported {
     options: ClusterOptions,
+    messages: StartMessages,
     registry: Option<ImportedRegistry>,
     taken: String,
     left_out: String,
@@ -58,9 +60,17 @@ fn import_with(files: &[(&str, &str)], request: ComposeRequest<'_>) -> Result<Im
         topics,
         ..Default::default()
     };
-    let options = apply_settings(options, settings).map_err(|error| error.to_string())?;
+    let mut messages = StartMessages::default();
+    let options =
+        apply_settings(options, settings, &mut messages).map_err(|error| error.to_string())?;
     options.validate()?;
-    Ok(Imported { options, registry, taken: taken.join("\n"), left_out: left_out.join("\n") })
+    Ok(Imported {
+        options,
+        messages,
+        registry,
+        taken: taken.join("\n"),
+        left_out: left_out.join("\n"),
+    })
 }
 
 fn import(text: &str) -> Imported {
@@ -93,7 +103,7 @@ fn each_image_has_its_defaults() {
             (expected, "localhost")
         );
         assert_eq!(
-            (imported.options.warnings, imported.left_out),
+            (imported.messages.warnings, imported.left_out),
             (Vec::new(), String::new()),
             "{service}"
         );

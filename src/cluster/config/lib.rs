@@ -4,7 +4,7 @@
 //! `project_folder.rs` finds the data folder of a compose project, and `retention.rs` has the
 //! settings that a folder remembers. `runtime_files.rs` decides where sockets and temporary folders
 //! go. `security/` has the CA, the certificates and the users, and `server_config/` applies, lists
-//! or refuses each broker setting.
+//! or refuses each broker setting. [`StartMessages`] collects what a start reports.
 //!
 //! Not here: running brokers (`live`), and the files of a broker's store (`storage`).
 #![forbid(unsafe_code)]
@@ -20,3 +20,6 @@ pub mod retention;
 pub mod runtime_files;
 pub mod security;
 pub mod server_config;
+mod start_messages;
+
+pub use start_messages::StartMessages;

@@ -214,12 +214,6 @@ pub struct ClusterOptions {
     pub holds_clients: bool,
     /// The id of a new cluster; `None`: a random one.
     pub cluster_id: Option<String>,
-    /// What the start reports about the origin of the options.
-    pub notices: Vec<String>,
-    /// What the start reports if the cluster has the voters of `controller_ids`.
-    pub controllers_notice: Option<String>,
-    /// The warnings about the options.
-    pub warnings: Vec<String>,
     /// When a record counts as written.
     pub durability: Durability,
     /// The preset of timing.
@@ -267,9 +261,6 @@ impl Default for ClusterOptions {
             registry: None,
             holds_clients: false,
             cluster_id: None,
-            notices: Vec::new(),
-            controllers_notice: None,
-            warnings: Vec::new(),
             durability: Durability::Process,
             timing: Timing::Lab,
             settings: Vec::new(),
@@ -351,13 +342,8 @@ impl ClusterOptions {
         Ok(())
     }
 
-    /// What the start reports: the warnings about settings, and that other machines can use a
-    /// secured cluster without a login.
-    pub fn start_warnings(&self) -> Vec<String> {
-        self.warnings.iter().cloned().chain(self.exposed_plaintext_warning()).collect()
-    }
-
-    fn exposed_plaintext_warning(&self) -> Option<String> {
+    /// The warning that other machines can use a secured cluster without a login.
+    pub fn exposed_plaintext_warning(&self) -> Option<String> {
         let plain = self
             .listeners
             .iter()
@@ -488,6 +474,15 @@ impl ClusterOptions {
         let all = |first, ports: &[u16]| {
             (0..count).map(|index| port_at(first, ports, index)).collect::<Vec<_>>()
         };
+        let out_of_range = |name: &str, first: u16| {
+            Err(format!("{count} {name} ports from {first} on: ports are 1 to 65535"))
+        };
+
+        // Other listeners may take free ports.
+        if self.advertised_listener.as_ref().is_some_and(|second| second.first_port == 0) {
+            return out_of_range("second", 0);
+        }
+
         let second =
             self.advertised_listener.iter().map(|name| ("second", name.first_port, &[][..]));
         let extra = self
@@ -497,11 +492,8 @@ impl ClusterOptions {
 
         let mut taken = vec![("first", all(self.first_port, &self.ports))];
         for (name, first, ports) in second.chain(extra) {
-            let may_be_free = name != "second";
-            if (first == 0 && !may_be_free)
-                || (ports.is_empty() && first.checked_add(count - 1).is_none())
-            {
-                return Err(format!("{count} {name} ports from {first} on: ports are 1 to 65535"));
+            if ports.is_empty() && first.checked_add(count - 1).is_none() {
+                return out_of_range(name, first);
             }
 
             let ports = all(first, ports);

@@ -8,6 +8,7 @@
 
 pub use crate::compose_project::ComposeProject;
 
+use crate::StartMessages;
 use crate::data_dir::{DataDirError, ROSTER_FILE};
 use crate::options::{ClusterOptions, DataDirLocation};
 use crate::project_folder::is_folder_of;
@@ -129,6 +130,7 @@ impl FolderOwners {
         options: &mut ClusterOptions,
         retention: &StoredRetention,
         folder: &Path,
+        messages: &mut StartMessages,
     ) -> FolderOwners {
         let own = FolderOwner::of(options);
         let mut others: Vec<FolderOwner> =
@@ -149,7 +151,7 @@ impl FolderOwners {
         }
         if is_shared && !others.is_empty() {
             // The console shows the first one.
-            options
+            messages
                 .warnings
                 .insert(0, sharing_warning(options, &others, &withheld, retention, folder));
         }
@@ -241,8 +243,9 @@ mod tests {
             ..Default::default()
         };
         let retention = StoredRetention { is_complete: true, ..StoredRetention::default() };
-        *owners = owners.admit(&mut options, &retention, Path::new("/data"));
-        (!options.settings.is_empty(), options.warnings.concat())
+        let mut messages = StartMessages::default();
+        *owners = owners.admit(&mut options, &retention, Path::new("/data"), &mut messages);
+        (!options.settings.is_empty(), messages.warnings.concat())
     }
 
     #[test]

@@ -6,6 +6,7 @@
 //!
 //! Not here: dynamic settings and those of topics, which are in the metadata log.
 
+use crate::StartMessages;
 use crate::options::ClusterOptions;
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table::{find_config_def, split_list};
@@ -113,7 +114,11 @@ pub struct StoredRetention {
 impl StoredRetention {
     /// Adds the stored settings that the options leave out, with a notice each. Returns what to
     /// store for the next start.
-    pub fn apply(&self, options: &mut ClusterOptions) -> StoredRetention {
+    pub fn apply(
+        &self,
+        options: &mut ClusterOptions,
+        messages: &mut StartMessages,
+    ) -> StoredRetention {
         let mut settings = BTreeMap::new();
         for setting in &SETTINGS {
             let name = setting.name();
@@ -121,7 +126,7 @@ impl StoredRetention {
                 && setting.value_in(&options.settings).is_none()
             {
                 let stored = KeyValueArg { key: name.to_owned(), value: value.clone() };
-                options.notices.push(format!(
+                messages.notices.push(format!(
                     "the data folder keeps {stored} from an earlier start: --set changes it"
                 ));
                 options.settings.push(stored);
@@ -232,7 +237,7 @@ mod tests {
             let mut options = ClusterOptions::default();
             for settings in starts {
                 options.settings = parse(settings);
-                stored = stored.apply(&mut options);
+                stored = stored.apply(&mut options, &mut StartMessages::default());
             }
             assert_eq!(options.settings, parse(expected), "{starts:?}");
         }

@@ -7,6 +7,7 @@ use crate::roster::ClusterMembershipFile;
 use kafkarium_base::format::{format_counted_noun, inflect};
 use kafkarium_command::quote_word;
 use kafkarium_command::values::join_ids;
+use kafkarium_config::StartMessages;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation};
 use kafkarium_protocol::ids::BrokerId;
 
@@ -14,15 +15,19 @@ const KEEPS: &str = "the cluster in the data folder keeps";
 /// The smallest quorum that survives the loss of a voter.
 const FAULT_TOLERANT_VOTERS: usize = 3;
 
-/// Puts the differences before the other warnings of the options. A new cluster has none.
-pub(crate) fn report(manifest: &ClusterMembershipFile, options: &mut ClusterOptions) {
+/// Puts the differences before the other warnings. A new cluster has none.
+pub(crate) fn report(
+    manifest: &ClusterMembershipFile,
+    options: &ClusterOptions,
+    messages: &mut StartMessages,
+) {
     if manifest.earlier_brokers().is_empty() {
         return;
     }
 
     let ids: Vec<BrokerId> = manifest.brokers().iter().map(|member| member.id).collect();
     if options.is_broker_count_default && ids.len() != usize::from(options.brokers) {
-        options
+        messages
             .notices
             .push(format!("the data folder has {} from an earlier start", name_brokers(&ids)));
     }
@@ -35,7 +40,7 @@ pub(crate) fn report(manifest: &ClusterMembershipFile, options: &mut ClusterOpti
         describe_kept_quorum(manifest, options),
         describe_kept_cluster_id(manifest, options),
     ];
-    options.warnings.splice(..0, differences.into_iter().flatten());
+    messages.warnings.splice(..0, differences.into_iter().flatten());
 }
 
 /// The remedy for what a cluster cannot change.
@@ -197,7 +202,7 @@ mod tests {
     use kafkarium_base::prng::Prng;
 
     /// The warnings of a start on the folder of so many brokers, with the default quorum.
-    fn warnings_of(brokers: u8, mut options: ClusterOptions) -> Vec<String> {
+    fn warnings_of(brokers: u8, options: ClusterOptions) -> Vec<String> {
         let folder = tempfile::tempdir().expect("a folder");
         let open = |options: &ClusterOptions| {
             ClusterMembershipFile::open(folder.path(), true, options, &mut Prng::new(1))
@@ -206,8 +211,9 @@ mod tests {
         let mut first = open(&ClusterOptions { brokers, ..ClusterOptions::default() });
         first.record_start(first.retention().clone(), first.owners().clone()).expect("stored");
 
-        report(&open(&options), &mut options);
-        options.warnings
+        let mut messages = StartMessages::default();
+        report(&open(&options), &options, &mut messages);
+        messages.warnings
     }
 
     #[test]

@@ -15,6 +15,7 @@ use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::Supervisor;
 use kafkarium_cluster::execute::start_demo;
 use kafkarium_command::Command;
+use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
@@ -104,12 +105,17 @@ fn is_startup_progress(kind: &EventKind) -> bool {
 }
 
 impl LiveCluster {
-    /// Starts a cluster in a data folder; returns once its brokers have been started.
+    /// Starts a cluster in a data folder; returns once its brokers have been started. It adds its
+    /// own notices and warnings to `messages`.
     ///
     /// # Errors
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
-    pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, ClusterStartError> {
-        let inner = Supervisor::start(options, data)?;
+    pub fn start(
+        options: ClusterOptions,
+        messages: StartMessages,
+        data: DataDir,
+    ) -> Result<LiveCluster, ClusterStartError> {
+        let inner = Supervisor::start(options, messages, data)?;
         if inner.jwt_validator.is_some() {
             jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
         }
@@ -123,14 +129,16 @@ impl LiveCluster {
     /// Where its options come from, and its listeners.
     pub fn start_notices(&self) -> Vec<String> {
         let options = &self.inner.options;
+        let messages = &self.inner.start_messages;
+
         // The notice about controllers applies only if neither an option nor the data folder has
         // chosen other voters.
         let has_voters =
             self.inner.lock_manifest().initial_voters().keys().eq(&options.controller_ids);
 
-        let mut notices = options.notices.clone();
+        let mut notices = messages.notices.clone();
         if has_voters {
-            notices.extend(options.controllers_notice.clone());
+            notices.extend(messages.controllers_notice.clone());
         }
         notices.extend(options.listener_lines());
         notices
@@ -139,7 +147,7 @@ impl LiveCluster {
     /// What differs from its options: first because of the data folder, then because of the
     /// settings.
     pub fn start_warnings(&self) -> Vec<String> {
-        self.inner.options.start_warnings()
+        self.inner.start_messages.warnings.clone()
     }
 
     /// `HOST:PORT,…` as a client wants it.

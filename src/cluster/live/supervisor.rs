@@ -36,6 +36,7 @@ use kafkarium_base::static_config::set_static_config;
 use kafkarium_base::time::Instant;
 use kafkarium_command::racks::Racks;
 use kafkarium_command::values::KeyValueArg;
+use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_config::security::state::{
@@ -99,6 +100,7 @@ pub(super) struct BrokerHandle {
 pub struct Supervisor {
     pub(super) host: Arc<LiveHostState>,
     pub(super) options: ClusterOptions,
+    pub(super) start_messages: StartMessages,
     /// Free ports that its brokers were given.
     reserved_ports: Mutex<Vec<ports::ReservedPort>>,
     /// The listeners beside the plain one.
@@ -141,6 +143,7 @@ impl Supervisor {
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
     pub fn start(
         mut options: ClusterOptions,
+        mut messages: StartMessages,
         mut data: DataDir,
     ) -> Result<Arc<Supervisor>, ClusterStartError> {
         let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
@@ -155,10 +158,15 @@ impl Supervisor {
         // Without the id, the cluster is still found by its folder.
         let _ = data.record_cluster(manifest.cluster_id(), options.listen);
 
-        folder_differences::report(&manifest, &mut options);
+        folder_differences::report(&manifest, &options, &mut messages);
         options.brokers = u8::try_from(manifest.brokers().len()).unwrap_or(u8::MAX);
-        let owners = manifest.owners().admit(&mut options, manifest.retention(), data.folder());
-        let retention = manifest.retention().apply(&mut options);
+        let owners = manifest.owners().admit(
+            &mut options,
+            manifest.retention(),
+            data.folder(),
+            &mut messages,
+        );
+        let retention = manifest.retention().apply(&mut options, &mut messages);
 
         let mut config = cluster_config(&options, &manifest)?;
         let security =
@@ -172,7 +180,8 @@ impl Supervisor {
         let extra_listeners =
             ExtraListener::from_options(&options, &manifest.port_order(), authority);
         let (sockets, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
-        options.warnings.extend(sockets.iter().flat_map(BrokerSockets::warnings));
+        messages.warnings.extend(sockets.iter().flat_map(BrokerSockets::warnings));
+        messages.warnings.extend(options.exposed_plaintext_warning());
         // Only now: a start that is refused must not add a broker, or change what the next one
         // deletes.
         manifest.record_start(retention, owners)?;
@@ -211,6 +220,7 @@ impl Supervisor {
             is_initializing: AtomicBool::new(false),
             data,
             options,
+            start_messages: messages,
             reserved_ports: Mutex::new(reserved_ports),
             extra_listeners,
             security,

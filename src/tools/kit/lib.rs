@@ -32,6 +32,7 @@ mod records;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{Reply, parse_line, quote_word};
+use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
 use kafkarium_config::runtime_files::recordings_folder;
@@ -269,14 +270,15 @@ impl Builder {
 
     /// Starts the brokers, waits until they are ready, and then starts the servers beside them.
     fn start_blocking(self) -> Result<Cluster, Box<dyn std::error::Error + Send + Sync>> {
-        let options = server_config::apply_own_settings(self.options)?;
+        let mut messages = StartMessages::default();
+        let options = server_config::apply_own_settings(self.options, &mut messages)?;
         options.validate()?;
 
         let mut data = DataDir::open(&options.data_location)?;
         let socket = data.default_socket_path();
         data.record_lock_owner(Some(socket.clone()))?;
 
-        let live = LiveCluster::start(options, data)?;
+        let live = LiveCluster::start(options, messages, data)?;
         live.wait_ready(START_TIMEOUT)?;
         live.wait_for_leaders();
         live.create_users()?;

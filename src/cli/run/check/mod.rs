@@ -21,6 +21,7 @@ use kafkarium_check::{
 };
 use kafkarium_command::parse_topic_name;
 use kafkarium_command::values::{KeyValueArg, parse_duration};
+use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_config::runtime_files::{SocketFolder, recordings_folder};
@@ -319,7 +320,7 @@ impl CheckArgs {
         };
         options.validate().map_err(CliError::usage)?;
         let data = DataDir::open(&options.data_location)?;
-        let cluster = hosted::start_brokers(options, data)?;
+        let cluster = hosted::start_brokers(options, StartMessages::default(), data)?;
         cluster
             .wait_ready(READY_TIMEOUT)
             .map_err(|error| CliError::new(ExitStatus::NotChecked, error.to_string()))?;

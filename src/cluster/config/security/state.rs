@@ -297,12 +297,8 @@ mod tests {
         let super_users = |settings: &[&str]| {
             let settings =
                 settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
-            let options = apply_own_settings(ClusterOptions {
-                is_secure: true,
-                settings,
-                ..ClusterOptions::default()
-            })
-            .expect("valid");
+            let options = ClusterOptions { is_secure: true, settings, ..ClusterOptions::default() };
+            let options = apply_own_settings(options, &mut Default::default()).expect("valid");
             let mut users: BTreeSet<String> = ["User:deploy".to_owned()].into_iter().collect();
             add_anonymous_super_user(&options, &mut users)
                 .map(|()| users.iter().cloned().collect::<Vec<_>>().join(";"))

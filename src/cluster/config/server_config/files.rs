@@ -6,6 +6,7 @@
 
 use super::nodes::{ClusterNodes, DeclaredListener, PublishedListener};
 use super::settings::BrokerSettings;
+use crate::StartMessages;
 use crate::options::ClusterOptions;
 use kafkarium_base::config_table::split_list;
 use kafkarium_protocol::ids::BrokerId;
@@ -55,19 +56,20 @@ impl ConfiguredNode {
 
 /// Reads the files of `--config`. `add_overrides` adds what overrides the files of each node. The
 /// result has the settings of the first broker, and the ids and ports of all. What differs from the
-/// files is added to the options' notices and warnings.
+/// files is added to `messages`.
 ///
 /// # Errors
 /// Why a file cannot be read, or why the nodes form no cluster.
 pub fn read_config_files(
     paths: &[PathBuf],
     add_overrides: impl Fn(&mut BrokerSettings),
-    options: &mut ClusterOptions,
+    options: &ClusterOptions,
+    messages: &mut StartMessages,
 ) -> Result<BrokerSettings, String> {
     let files = paths.iter().map(|path| read_file(path)).collect::<Result<Vec<_>, _>>()?;
     let ids: BTreeSet<BrokerId> = files.iter().filter_map(|file| file.id).collect();
     if ids.len() < 2 {
-        let mut settings = merge(files.iter(), options);
+        let mut settings = merge(files.iter(), messages);
         add_overrides(&mut settings);
         return Ok(settings);
     }
@@ -75,7 +77,7 @@ pub fn read_config_files(
     let mut nodes = Vec::new();
     for id in ids {
         let mut settings =
-            merge(files.iter().filter(|file| file.id.is_none_or(|own| own == id)), options);
+            merge(files.iter().filter(|file| file.id.is_none_or(|own| own == id)), messages);
         add_overrides(&mut settings);
         let file_name = files
             .iter()
@@ -90,7 +92,7 @@ pub fn read_config_files(
             settings,
         });
     }
-    join_nodes(&nodes, options)
+    join_nodes(&nodes, options, messages)
 }
 
 fn read_file(path: &Path) -> Result<PropertiesFile, String> {
@@ -110,7 +112,7 @@ fn read_file(path: &Path) -> Result<PropertiesFile, String> {
 /// The settings of one node's files, of which a later one overrides the earlier ones.
 fn merge<'a>(
     files: impl Iterator<Item = &'a PropertiesFile>,
-    options: &mut ClusterOptions,
+    messages: &mut StartMessages,
 ) -> BrokerSettings {
     let mut merged = BrokerSettings::default();
     for file in files {
@@ -120,11 +122,11 @@ fn merge<'a>(
         let remark =
             format!("{} overrides an earlier --config in {}", file.name, replaced.join(", "));
         if replaced.contains(&"listeners") {
-            options.warnings.push(format!(
+            messages.warnings.push(format!(
                 "{remark}: for a broker of its own, each file needs another node.id"
             ));
-        } else if !replaced.is_empty() && !options.notices.contains(&remark) {
-            options.notices.push(remark);
+        } else if !replaced.is_empty() && !messages.notices.contains(&remark) {
+            messages.notices.push(remark);
         }
 
         merged.extend(&file.settings);
@@ -135,7 +137,8 @@ fn merge<'a>(
 /// The settings of the first broker, for a cluster of these nodes.
 fn join_nodes(
     nodes: &[ConfiguredNode],
-    options: &mut ClusterOptions,
+    options: &ClusterOptions,
+    messages: &mut StartMessages,
 ) -> Result<BrokerSettings, String> {
     let brokers: Vec<&ConfiguredNode> =
         nodes.iter().filter(|node| node.has_role("broker")).collect();
@@ -144,7 +147,7 @@ fn join_nodes(
         .ok_or("no file of --config has the role broker: add the file of a broker")?;
     let names: Vec<String> =
         nodes.iter().map(|node| format!("{} ({})", node.id, node.file_name)).collect();
-    options.notices.push(format!("--config has the nodes {}", names.join(", ")));
+    messages.notices.push(format!("--config has the nodes {}", names.join(", ")));
 
     for node in nodes {
         let keys =
@@ -154,7 +157,7 @@ fn join_nodes(
                 "{} gets these settings from {}, and not its own: {keys}",
                 node.file_name, first.file_name
             );
-            options.warnings.push(warning);
+            messages.warnings.push(warning);
         }
     }
 
@@ -171,7 +174,7 @@ fn join_nodes(
             .filter(|node| node.has_role("controller"))
             .map(|node| node.id)
             .collect(),
-        listeners: assign_ports(&brokers, options),
+        listeners: assign_ports(&brokers, options, messages),
     });
     Ok(settings)
 }
@@ -179,7 +182,8 @@ fn join_nodes(
 /// Gives each broker the listeners of the first, on the ports of its own file.
 fn assign_ports(
     brokers: &[&ConfiguredNode],
-    options: &mut ClusterOptions,
+    options: &ClusterOptions,
+    messages: &mut StartMessages,
 ) -> Vec<PublishedListener> {
     let first = brokers[0];
     let declared_ports: BTreeSet<u16> =
@@ -208,7 +212,7 @@ fn assign_ports(
                 && (LOCAL_HOSTS.contains(&own.advertised_host.as_str())
                     || options.advertise.is_some());
             if !is_as_declared {
-                options.warnings.push(format!(
+                messages.warnings.push(format!(
                     "{}: {name} is advertised as {}:{port}, not {}:{}; --listen and --advertise \
                      set the host of all brokers",
                     node.file_name,
@@ -229,7 +233,7 @@ fn assign_ports(
         {
             let DeclaredListener { name, port, .. } = own;
             let remedy = format!("add the listener to {}", first.file_name);
-            options.warnings.push(format!(
+            messages.warnings.push(format!(
                 "{}: the port {port} of {name} is not opened: {remedy}",
                 node.file_name
             ));

@@ -24,6 +24,7 @@ pub use nodes::{ClusterNodes, DeclaredListener, PublishedListener};
 pub use settings::{BrokerSettings, SettingsError};
 pub use variables::{ContainerFiles, unused_variables_warning};
 
+use crate::StartMessages;
 use crate::options::{ClusterOptions, InitialTopic};
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::config_def::ConfigScope;
@@ -81,21 +82,25 @@ const CLUSTER_ID_LENGTH_MAX: usize = 64;
 ///
 /// # Errors
 /// All settings that cannot work.
-pub fn apply_own_settings(options: ClusterOptions) -> Result<ClusterOptions, SettingsError> {
-    apply_settings(options, BrokerSettings::default())
+pub fn apply_own_settings(
+    options: ClusterOptions,
+    messages: &mut StartMessages,
+) -> Result<ClusterOptions, SettingsError> {
+    apply_settings(options, BrokerSettings::default(), messages)
 }
 
 /// Applies the settings of a file and of variables, and over them those in `options.settings`. The
-/// result keeps only the settings for the engine there, and lists those without effect.
+/// result keeps only the settings for the engine there, and `messages` lists those without effect.
 ///
 /// # Errors
 /// All settings that cannot work.
 pub fn apply_settings(
     mut options: ClusterOptions,
     mut settings: BrokerSettings,
+    messages: &mut StartMessages,
 ) -> Result<ClusterOptions, SettingsError> {
     settings.add_options(std::mem::take(&mut options.settings));
-    note_default_min_isr(&mut options, &settings);
+    note_default_min_isr(&options, &settings, messages);
     settings.complete_listeners(options.first_port);
     apply_node_settings(&mut options, &mut settings);
     check_replication_factors(options.brokers, &mut settings);
@@ -116,20 +121,24 @@ pub fn apply_settings(
     }
 
     logins::check_provisioning(&options, &scratch, &mut settings);
-    settings.finish(&mut options)?;
+    settings.finish(messages)?;
     Ok(options)
 }
 
 /// Names our default of `min.insync.replicas`, if a cluster that was configured for Kafka gets it
 /// and Kafka has another one.
-fn note_default_min_isr(options: &mut ClusterOptions, settings: &BrokerSettings) {
+fn note_default_min_isr(
+    options: &ClusterOptions,
+    settings: &BrokerSettings,
+    messages: &mut StartMessages,
+) {
     const NAME: &str = "min.insync.replicas";
     let defaults = ClusterConfig::for_timing(options.timing, "", usize::from(options.brokers));
     let ours = defaults.min_insync_replicas;
     let is_for_kafka = settings.nodes.is_some() || settings.describes_node();
 
     if is_for_kafka && ours != 1 && settings.get(NAME).is_none() {
-        options.notices.push(format!(
+        messages.notices.push(format!(
             "{NAME} is {ours} here, and 1 in Kafka: for Kafka's value, add --set {NAME}=1"
         ));
     }

@@ -1,7 +1,7 @@
 //! A list of broker settings with their origins, and the report of those that are not applied.
 
 use super::nodes::ClusterNodes;
-use crate::options::ClusterOptions;
+use crate::StartMessages;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_net::client_config::read_properties_file;
 use std::fmt::{self, Display};
@@ -244,9 +244,9 @@ impl BrokerSettings {
         }
     }
 
-    /// Adds the settings without effect to the options' warnings and notices, or returns the
+    /// Adds the settings without effect to the warnings and notices, or returns the
     /// refusals.
-    pub(super) fn finish(self, options: &mut ClusterOptions) -> Result<(), SettingsError> {
+    pub(super) fn finish(self, messages: &mut StartMessages) -> Result<(), SettingsError> {
         if !self.refused.is_empty() {
             return Err(SettingsError(self.refused));
         }
@@ -256,8 +256,8 @@ impl BrokerSettings {
             names.dedup();
             (!names.is_empty()).then(|| format!("{heading}: {}", names.join(", ")))
         };
-        options.warnings.extend(list("these settings have no effect here", self.ignored));
-        options.notices.extend(list("not needed, and of no effect here", self.unneeded));
+        messages.warnings.extend(list("these settings have no effect here", self.ignored));
+        messages.notices.extend(list("not needed, and of no effect here", self.unneeded));
         Ok(())
     }
 }

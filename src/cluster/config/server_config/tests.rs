@@ -11,10 +11,22 @@ use std::path::Path;
 
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
-fn apply_options(settings: &[&str]) -> Result<ClusterOptions, String> {
+/// The options that result from settings, and what a start would report.
+type Applied = Result<(ClusterOptions, StartMessages), String>;
+
+fn apply(
+    options: ClusterOptions,
+    settings: BrokerSettings,
+    mut messages: StartMessages,
+) -> Applied {
+    let applied = apply_settings(options, settings, &mut messages);
+    applied.map(|options| (options, messages)).map_err(|error| error.to_string())
+}
+
+fn apply_options(settings: &[&str]) -> Applied {
     let settings = settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
-    apply_own_settings(ClusterOptions { settings, ..ClusterOptions::default() })
-        .map_err(|error| error.to_string())
+    let options = ClusterOptions { settings, ..ClusterOptions::default() };
+    apply(options, BrokerSettings::default(), StartMessages::default())
 }
 
 fn to_variables(lines: &[&str]) -> BTreeMap<String, String> {
@@ -23,7 +35,7 @@ fn to_variables(lines: &[&str]) -> BTreeMap<String, String> {
 }
 
 /// Applies variables as the image does, with all its folders at `mounted`.
-fn apply_variables(lines: &[&str], mounted: &Path) -> Result<ClusterOptions, String> {
+fn apply_variables(lines: &[&str], mounted: &Path) -> Applied {
     let targets = ["/mnt/shared/config", "/etc/kafka/secrets", "/opt/bitnami/kafka/config/certs"]
         .map(Path::new);
     let folders = ContainerFiles::from_mounts(
@@ -38,16 +50,16 @@ fn apply_variables(lines: &[&str], mounted: &Path) -> Result<ClusterOptions, Str
         advertise: Some("localhost".to_owned()),
         ..ClusterOptions::default()
     };
-    apply_settings(options, settings).map_err(|error| error.to_string())
+    apply(options, settings, StartMessages::default())
 }
 
-fn without_files(lines: &[&str]) -> Result<ClusterOptions, String> {
+fn without_files(lines: &[&str]) -> Applied {
     apply_variables(lines, tempfile::tempdir().expect("a folder").path())
 }
 
 #[test]
 fn listeners_are_read_as_kafka_writes_them() {
-    let options = apply_options(&[
+    let (options, messages) = apply_options(&[
         "listeners=INTERNAL://:19092,CLIENTS://127.0.0.1:19192,SSL://:19292",
         "listener.security.protocol.map=INTERNAL:PLAINTEXT,CLIENTS:SASL_SSL",
         "advertised.listeners=CLIENTS://lab.example:19192",
@@ -57,7 +69,7 @@ fn listeners_are_read_as_kafka_writes_them() {
     ])
     .expect("fine");
     assert_eq!(
-        (options.first_port, options.settings.len(), options.start_warnings()),
+        (options.first_port, options.settings.len(), messages.warnings),
         (19_092, 1, Vec::new())
     );
     let listeners: Vec<_> = options
@@ -77,14 +89,14 @@ fn listeners_are_read_as_kafka_writes_them() {
     );
     assert_eq!(options.listeners[1].client_auth, SslClientAuth::Required);
     assert_eq!(
-        apply_options(&["num.partitions=6"]).map(|options| options.listeners),
+        apply_options(&["num.partitions=6"]).map(|(options, _)| options.listeners),
         Ok(Vec::new())
     );
 }
 
 #[test]
 fn settings_with_the_prefix_of_a_listener_override_the_general_ones() {
-    let options = apply_options(&[
+    let (options, _) = apply_options(&[
         "listeners=PLAINTEXT://:19092,SASL_SSL://:19192,SSL://:19292",
         "ssl.client.auth=requested",
         "sasl.enabled.mechanisms=SCRAM-SHA-256",
@@ -106,7 +118,7 @@ fn settings_with_the_prefix_of_a_listener_override_the_general_ones() {
 
 #[test]
 fn settings_that_describe_what_the_cluster_does_are_accepted_without_a_warning() {
-    let options = apply_options(&[
+    let applied = apply_options(&[
         "node.id=1",
         "process.roles=broker,controller",
         "listeners=PLAINTEXT://localhost:9092,CONTROLLER://:9093",
@@ -116,14 +128,9 @@ fn settings_that_describe_what_the_cluster_does_are_accepted_without_a_warning()
         "group.coordinator.rebalance.protocols=classic,consumer,streams,share",
     ]);
     let advertise = Some("localhost".to_owned());
-    assert_eq!(
-        options,
-        Ok(ClusterOptions {
-            advertise,
-            has_configured_listeners: true,
-            ..ClusterOptions::default()
-        })
-    );
+    let options =
+        ClusterOptions { advertise, has_configured_listeners: true, ..ClusterOptions::default() };
+    assert_eq!(applied, Ok((options, StartMessages::default())));
 }
 
 #[test]
@@ -164,7 +171,7 @@ fn one_error_has_every_setting_that_cannot_work() {
 
 #[test]
 fn the_variables_of_one_node_start_one_broker_and_list_what_has_no_effect() {
-    let options = without_files(&[
+    let (options, messages) = without_files(&[
         "CLUSTER_ID=shop-1",
         "KAFKA_LISTENERS=INSIDE://broker:29092,CONTROLLER://broker:29093,HOST://0.0.0.0:9092",
         "KAFKA_ADVERTISED_LISTENERS=INSIDE://broker:29092,HOST://localhost:9092",
@@ -189,13 +196,13 @@ fn the_variables_of_one_node_start_one_broker_and_list_what_has_no_effect() {
         ]
     );
     assert_eq!(
-        options.warnings,
+        messages.warnings,
         [
             "these settings have no effect here: KAFKA_NUM_PARTITON (did you mean num.partitions?), KAFKA_SSL_KEY_PASSWORD"
         ]
     );
     assert_eq!(
-        options.notices,
+        messages.notices,
         [
             "not needed, and of no effect here: KAFKA_HEAP_OPTS, KAFKA_LOG_DIRS, KAFKA_NUM_IO_THREADS"
         ]
@@ -204,7 +211,7 @@ fn the_variables_of_one_node_start_one_broker_and_list_what_has_no_effect() {
 
 #[test]
 fn the_first_of_three_nodes_starts_three_brokers_on_mapped_ports() {
-    let options = without_files(&[
+    let (options, _) = without_files(&[
         "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@a:9093,1@b:9093,2@c:9093",
         "KAFKA_CFG_CONTROLLER_LISTENER_NAMES=CONTROLLER",
         "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093",
@@ -220,7 +227,7 @@ fn the_first_of_three_nodes_starts_three_brokers_on_mapped_ports() {
         options.listener_lines()[0],
         "PLAINTEXT on 0.0.0.0:9092-9094, advertised as localhost:29092-29094"
     );
-    let brokers = |lines: &[&str]| without_files(lines).map(|options| options.brokers);
+    let brokers = |lines: &[&str]| without_files(lines).map(|(options, _)| options.brokers);
     assert_eq!(
         brokers(&["KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1", "KAFKA_DEFAULT_REPLICATION_FACTOR=2"]),
         Ok(2)
@@ -230,10 +237,10 @@ fn the_first_of_three_nodes_starts_three_brokers_on_mapped_ports() {
 
 #[test]
 fn without_listeners_a_broker_listens_on_the_advertised_ports() {
-    let options =
+    let (options, _) =
         without_files(&["KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:29092"]).expect("fine");
     assert_eq!((options.first_port, options.is_plain_listener_internal), (29_092, false));
-    let options =
+    let (options, _) =
         without_files(&["KAFKA_CFG_ADVERTISED_LISTENERS=PLAINTEXT://:9092"]).expect("fine");
     let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
     assert!(options.listener_lines()[0].ends_with(&format!("advertised as {machine}:9092")));
@@ -260,13 +267,13 @@ fn users_come_from_a_jaas_line_a_jaas_file_and_the_lists_of_bitnami() {
         "KAFKA_CLIENT_USERS=cy,di",
         "KAFKA_CLIENT_PASSWORDS=3,4",
     ];
-    let options = apply_variables(&variables, folder.path()).expect("fine");
+    let (options, messages) = apply_variables(&variables, folder.path()).expect("fine");
     let users: Vec<_> = options
         .users
         .iter()
         .map(|(user, password)| format!("{user}={}", password.reveal()))
         .collect();
-    assert_eq!((users.join(" ").as_str(), options.warnings.len()), ("ann=1 bo=2 cy=3 di=4", 0));
+    assert_eq!((users.join(" ").as_str(), messages.warnings.len()), ("ann=1 bo=2 cy=3 di=4", 0));
     let twice =
         [&variables[..3], &["KAFKA_CLIENT_USERS=ann", "KAFKA_CLIENT_PASSWORDS=hunter2"]].concat();
     let refused = apply_variables(&twice, folder.path()).expect_err("two passwords");
@@ -301,12 +308,14 @@ fn a_key_store_and_a_properties_file_come_from_the_mounted_folders() {
         "\u{feff}listeners=SSL://:9093\r\nnum.partitions=2\r\n",
     )
     .expect("written");
-    let options = apply_variables(
+    let (options, messages) = apply_variables(
         &["KAFKA_SSL_KEYSTORE_FILENAME=broker.pem", "KAFKA_NUM_PARTITIONS=5"],
         folder.path(),
     )
     .expect("fine");
-    assert!(!options.listeners[0].stores.uses_issued_certificates() && options.warnings.is_empty());
+    assert!(
+        !options.listeners[0].stores.uses_issued_certificates() && messages.warnings.is_empty()
+    );
     assert_eq!(
         options.settings,
         ["num.partitions=5".parse().expect("a setting")],
@@ -349,7 +358,7 @@ fn a_variable_has_the_escapes_of_a_properties_file() {
         let login = format!(
             "KAFKA_SASL_JAAS_CONFIG={PLAIN_MODULE}{separator}user_ann=\"a\"{separator}user_bob=\"b\";\n"
         );
-        let options =
+        let (options, _) =
             without_files(&["KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", &login]).expect("valid");
         assert_eq!(options.users.keys().collect::<Vec<_>>(), ["ann", "bob"]);
     }
@@ -358,7 +367,7 @@ fn a_variable_has_the_escapes_of_a_properties_file() {
 #[test]
 fn listeners_on_neighbouring_ports_take_turns() {
     let map = "listener.security.protocol.map=ONE:PLAINTEXT,TWO:PLAINTEXT,FAR:PLAINTEXT";
-    let options =
+    let (options, _) =
         apply_options(&["listeners=ONE://:9092,TWO://:9093,FAR://:19092", map]).expect("fine");
     assert_eq!(
         (options.ports.as_slice(), options.validate()),
@@ -381,8 +390,9 @@ fn the_variables_of_wurstmeister_and_debezium_describe_one_node_with_topics() {
             "CREATE_TOPICS=orders:3:1, prices:1:1:compact",
         ];
         let lines = lines.map(|line| format!("{prefix}{line}"));
-        let options = without_files(&lines.each_ref().map(String::as_str)).expect("fine");
-        assert_eq!((options.brokers, options.warnings.len()), (1, 0));
+        let (options, messages) =
+            without_files(&lines.each_ref().map(String::as_str)).expect("fine");
+        assert_eq!((options.brokers, messages.warnings.len()), (1, 0));
         assert_eq!(
             options.listener_lines()[0],
             "PLAINTEXT on 0.0.0.0:9092, advertised as lab:29092"
@@ -395,19 +405,20 @@ fn the_variables_of_wurstmeister_and_debezium_describe_one_node_with_topics() {
         assert_eq!(topics, [("orders", Some(3), 0), ("prices", Some(1), 1)]);
     }
     let line = "KAFKA_CREATE_TOPICS=a:1:1:delete:5,b:1:1:compact --config=segment.ms=7 --config retention.ms=8";
-    let topics = without_files(&[line]).expect("fine").topics;
+    let topics = without_files(&[line]).expect("fine").0.topics;
     let values = |topic: &InitialTopic| {
         topic.config.iter().map(|one| &*one.value).collect::<Vec<_>>().join(" ")
     };
     assert_eq!(topics.iter().map(values).collect::<Vec<_>>(), ["delete", "compact 7 8"]);
-    let brokers =
-        |line: &str| without_files(&[line]).map(|options| (options.brokers, options.first_port));
+    let brokers = |line: &str| {
+        without_files(&[line]).map(|(options, _)| (options.brokers, options.first_port))
+    };
     assert_eq!(brokers("KAFKA_BROKER_ID=1"), Ok((1, 9_092)));
     assert_eq!(brokers("KAFKA_PORT=1234"), Ok((3, 9_092)), "it is the variable of an application");
-    assert_eq!(apply_options(&["port=1234"]).map(|options| options.first_port), Ok(1_234));
+    assert_eq!(apply_options(&["port=1234"]).map(|(options, _)| options.first_port), Ok(1_234));
     assert_eq!(
         apply_options(&["port=1", "listeners=PLAINTEXT://localhost:2"])
-            .map(|options| options.first_port),
+            .map(|(options, _)| options.first_port),
         Ok(2)
     );
 }
@@ -429,9 +440,9 @@ fn variables_may_be_empty_or_in_files_and_the_controller_needs_no_name() {
         "KAFKA_CLIENT_USERS=app",
         "KAFKA_CLIENT_PASSWORDS_FILE=/etc/kafka/secrets/passwords",
     ];
-    let options = apply_variables(&lines, folder.path()).expect("fine");
+    let (options, messages) = apply_variables(&lines, folder.path()).expect("fine");
     assert_eq!((options.cluster_id.as_deref(), options.listeners.len()), (Some("c2hvcA=="), 1));
-    assert_eq!((options.users["app"].reveal(), options.warnings.len()), ("hunter2", 0));
+    assert_eq!((options.users["app"].reveal(), messages.warnings.len()), ("hunter2", 0));
     assert_eq!(options.settings, ["num.partitions=2".parse().expect("a setting")]);
     lines.push("KAFKA_CERTIFICATE_PASSWORD_FILE=/missing");
     let refused = apply_variables(&lines, folder.path()).expect_err("a missing file");
@@ -440,7 +451,8 @@ fn variables_may_be_empty_or_in_files_and_the_controller_needs_no_name() {
 
 #[test]
 fn only_bitnami_requires_client_certificates_by_default() {
-    let client_auth = |lines: &[&str]| without_files(lines).expect("fine").listeners[0].client_auth;
+    let client_auth =
+        |lines: &[&str]| without_files(lines).expect("fine").0.listeners[0].client_auth;
     assert_eq!(client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093"]), SslClientAuth::Required);
     assert_eq!(
         client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093", "KAFKA_TLS_CLIENT_AUTH=none"]),
@@ -450,7 +462,7 @@ fn only_bitnami_requires_client_certificates_by_default() {
 }
 
 /// Applies files with these contents, as `--config` does.
-fn apply_files(contents: &[&str]) -> Result<ClusterOptions, String> {
+fn apply_files(contents: &[&str]) -> Applied {
     let folder = tempfile::tempdir().expect("a folder");
     let mut paths = Vec::new();
     for (index, content) in contents.iter().enumerate() {
@@ -458,15 +470,16 @@ fn apply_files(contents: &[&str]) -> Result<ClusterOptions, String> {
         fs::write(&paths[index], content.replace(' ', "\n")).expect("written");
     }
     let mut options = ClusterOptions::default();
-    let settings = read_config_files(&paths, |_| {}, &mut options)?;
+    let mut messages = StartMessages::default();
+    let settings = read_config_files(&paths, |_| {}, &options, &mut messages)?;
     options.brokers = implied_broker_count(&settings).unwrap_or(3);
-    let options = apply_settings(options, settings).map_err(|error| error.to_string())?;
-    options.validate().map(|()| options)
+    let (options, messages) = apply(options, settings, messages)?;
+    options.validate().map(|()| (options, messages))
 }
 
 #[test]
 fn files_with_different_ids_are_different_nodes_and_one_without_an_id_is_for_all() {
-    let options = apply_files(&[
+    let (options, messages) = apply_files(&[
         "num.partitions=4",
         "node.id=5 process.roles=broker listeners=PLAINTEXT://:19097 broker.rack=b",
         "node.id=0 process.roles=broker broker.rack=a",
@@ -479,7 +492,7 @@ fn files_with_different_ids_are_different_nodes_and_one_without_an_id_is_for_all
     );
     assert_eq!((options.dedicated_controllers, options.racks), (Some(1), "a,b".parse().ok()));
     assert_eq!(
-        (options.settings, options.warnings),
+        (options.settings, messages.warnings),
         (vec!["num.partitions=4".parse().expect("a setting")], Vec::new())
     );
 }
@@ -498,7 +511,7 @@ fn what_the_cluster_does_not_take_from_a_file_is_named() {
             "each file needs another node.id",
         ),
     ] {
-        let warnings = apply_files(&files).expect("fine").warnings.concat();
+        let warnings = apply_files(&files).expect("fine").1.warnings.concat();
         assert!(warnings.contains(expected), "{warnings}");
     }
     let controllers = ["node.id=1 process.roles=controller", "node.id=2 process.roles=controller"];
@@ -510,7 +523,7 @@ fn what_the_cluster_does_not_take_from_a_file_is_named() {
 #[test]
 fn a_start_from_files_for_kafka_names_our_default_of_the_minimum_isr() {
     let names_it = |files: &[&str]| {
-        let notices = apply_files(files).expect("fine").notices;
+        let notices = apply_files(files).expect("fine").1.notices;
         notices.iter().any(|notice| notice.ends_with("--set min.insync.replicas=1"))
     };
     let nodes = ["broker.id=1", "broker.id=2", "broker.id=3"];
