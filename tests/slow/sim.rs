@@ -197,7 +197,7 @@ fn no_seed_that_failed_lately_fails_again() {
     let text = std::fs::read_to_string(path).expect("tests/seeds.txt can be read");
     let seeds = text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
     for line in seeds.rev().take(RECENT_SEEDS) {
-        let (seed, description) = line.split_once(": ").expect("a seed and its story");
+        let (seed, description) = line.split_once(": ").expect("a seed and its description");
         let report = run_seed(parse_seed_line(seed));
         assert!(
             report.failure.is_none(),
