@@ -240,7 +240,7 @@ fn mention_of(finding: &Finding) -> Option<Mention> {
         | Problem::Throttled(_)
         | Problem::Bottleneck { .. }
         | Problem::CommitIntervalUnknown { .. } => None,
-        // `ClusterStatus::health` tells a timeout from a denial.
+        // `ClusterStatus::health` distinguishes a timeout from a denial.
         Problem::NotObserved(_) => None,
     }
 }

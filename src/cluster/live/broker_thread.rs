@@ -388,7 +388,7 @@ impl BrokerThread {
         }
     }
 
-    /// Tells the host that the broker has returned to its timers. Returns the real time.
+    /// Reports to the host that the broker has returned to its timers. Returns the real time.
     fn mark_timers_checked(&self) -> Instant {
         let now = Instant::now();
         // After a shorter step, the next tick comes before the clock would begin to wait.

@@ -1,9 +1,28 @@
 //! The live host: real brokers on real sockets in one process, with a thread for each broker.
 //!
-//! [`LiveCluster`] is the handle. `supervisor.rs` starts and ends brokers, `broker_thread.rs` runs
-//! one, `connection.rs` handles a client's connection, and `mailbox.rs` queues its requests for the
-//! broker. `ports.rs` binds a port on both loopback addresses, and `startup_gate.rs` holds the
-//! clients of other programs during `--init`.
+//! Begin with `handle.rs`, which has [`LiveCluster`]. The files have these roles:
+//!
+//! - Brokers: `supervisor.rs` starts and ends them, `broker_thread.rs` runs one, `mailbox.rs`
+//!   queues its inputs, and `status.rs` publishes its state. `allocator.rs` returns its memory.
+//! - What they share: `host.rs`, with `clock.rs` and `history.rs`. `busy_brokers.rs` and
+//!   `slow_elections.rs` deal with a slow machine.
+//! - The start: `roster.rs` is `cluster.json`, and `folder_differences.rs` compares it with the
+//!   options. `initial_topics.rs`, `leadership.rs` and `demo_progress.rs` follow the start of the
+//!   brokers, `startup_gate.rs` holds other programs meanwhile, and `start_error.rs` has the
+//!   errors.
+//! - Ports: `ports.rs` and `broker_sockets.rs` bind them, and `acceptor.rs` accepts connections up
+//!   to `fd_limit.rs`. `extra_listener.rs` and `advertised.rs` serve further listeners.
+//! - Connections: `socket_server.rs` has those of a broker, and `connection.rs` one of them, with
+//!   its `connection_tasks.rs`. `flow_control.rs` and `quotas.rs` limit reading, `client_link.rs`
+//!   applies faults, and `interceptor.rs` shows requests to `kafkarium check`.
+//! - Security: `tls.rs`, `login.rs`, `jwks.rs` for the keys of tokens, and `security.rs` for
+//!   commands.
+//! - Commands: `execute.rs`, with `command_state.rs`, `fault_injection.rs` and `simulator_only.rs`.
+//!   The console enters at `backend.rs`, and HTTP at `api.rs`.
+//! - Observation: `observer_feed.rs` feeds `live_observer.rs`. `request_metrics.rs` and
+//!   `wire_capture.rs` record requests, and `client_processes.rs` finds their programs with
+//!   `procfs.rs`. `ack_audit.rs` and `shared_ack_audit.rs` look for lost records. `events.rs` and
+//!   `data_loss_notices.rs` format events.
 //!
 //! Invariants: a broker, client or console affects the others only through Kafka's protocol; no
 //! call of the handle waits for a broker longer than its documentation states.
