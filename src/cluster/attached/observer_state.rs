@@ -722,8 +722,11 @@ impl AttachedObserverState {
             coverage.outdated_partitions.contains(&id)
                 || coverage.outdated_high_watermarks.contains(&id)
         };
+        // The last log end of a broker that starts is from before its outage.
+        let is_starting = |broker| self.feed.state_of(broker) == Some(&BrokerState::Starting);
         let lacks_log_end = |id: PartitionId, broker: BrokerId| {
             view.health.is_only_silent(broker)
+                || is_starting(broker)
                 || coverage.outdated_partitions.contains(&id)
                 || coverage.outdated_log_ends.contains(&(id, broker))
         };

@@ -60,8 +60,14 @@ impl ClusterPoller {
     }
 
     /// Compares the brokers that do not answer with new metadata, and probes those again that it
-    /// lists, or has in an ISR, for the first time since their failure.
-    pub(super) fn check_failed_brokers(&mut self, now_ms: u64, before: &MetadataImage) {
+    /// lists, or has in an ISR, for the first time since their failure. `is_correction`: the
+    /// metadata is from another broker, and may be the older one.
+    pub(super) fn check_failed_brokers(
+        &mut self,
+        now_ms: u64,
+        before: &MetadataImage,
+        is_correction: bool,
+    ) {
         for (broker, failure) in &mut self.unresponsive {
             let was_listed = before.brokers.get(broker).is_some_and(|known| !known.fenced);
             // The active controller can restart without a response that omits it.
@@ -74,10 +80,9 @@ impl ClusterPoller {
                 failure.check = None;
             } else if !was_listed || has_rejoined() {
                 // A short restart may refuse no connection, and only close one.
-                if failure.has_disconnected {
+                let has_ended = failure.has_disconnected || self.ended_brokers.contains(broker);
+                if has_ended && !is_correction {
                     self.ended_brokers.insert(*broker);
-                }
-                if self.ended_brokers.contains(broker) {
                     failure.refused_since_ms = failure.refused_since_ms.and(Some(now_ms));
                     failure.check = Some(FailureCheck::Starting { listed_ms: now_ms });
                 }

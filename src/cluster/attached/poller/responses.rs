@@ -112,7 +112,7 @@ impl ClusterPoller {
         self.bootstrap_error = None;
         self.remote.silent_brokers = self.unresponsive.keys().copied().collect();
         self.remote.on_metadata(now_ms, from, response, is_full);
-        self.check_failed_brokers(now_ms, &before);
+        self.check_failed_brokers(now_ms, &before, is_correction);
         if is_first {
             self.remote.expect_first_reassignments(now_ms);
         } else if !Arc::ptr_eq(&before, &self.remote.image) {

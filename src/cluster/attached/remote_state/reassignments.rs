@@ -85,6 +85,8 @@ impl PolledClusterState {
         let is_added = |broker: &BrokerId| match before {
             // A new target can keep a replica that the former one was adding.
             Some(before) => !before.replicas.contains(broker) || before.adding.contains(broker),
+            // With a silent broker, an outage explains the small ISR of a new partition.
+            None if after.replicas.iter().any(|id| self.silent_brokers.contains(id)) => false,
             None => self.may_be_new_replica(after, *broker),
         };
         Some(after.replicas.iter().copied().filter(is_added).collect())
