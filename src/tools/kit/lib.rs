@@ -6,13 +6,13 @@
 //! | to | call |
 //! |---|---|
 //! | create a topic | [`Cluster::topic`], [`Cluster::topic_with`] |
-//! | write records, read them, or wait for some | [`Cluster::produce`], [`Cluster::consume`],
-//! [`Cluster::wait_for_records`] | | inject a fault until its [`Fault`] is dropped |
-//! [`Cluster::killed`], [`Cluster::suspended`], [`Cluster::cut`], [`Cluster::delayed`] | | lose one
-//! message, or restart brokers | [`Cluster::drop_next`], [`Cluster::restart`] | | inject random
-//! faults | [`Cluster::chaos`] | | wait for a state, or find lost records | [`Cluster::wait`],
-//! [`Cluster::ledger`], [`Cluster::losses`] | | run any command of `kafkarium ctl` |
-//! [`Cluster::run`] | | find out why a test has failed | [`Cluster::facts`], [`Cluster::keep`] |
+//! | write records, read them, or wait for some | [`Cluster::produce`], [`Cluster::consume`], [`Cluster::wait_for_records`] |
+//! | inject a fault until its [`Fault`] is dropped | [`Cluster::killed`], [`Cluster::suspended`], [`Cluster::cut`], [`Cluster::delayed`] |
+//! | lose one message, or restart brokers | [`Cluster::drop_next`], [`Cluster::restart`] |
+//! | inject random faults | [`Cluster::chaos`] |
+//! | wait for a state, or find lost records | [`Cluster::wait`], [`Cluster::ledger`], [`Cluster::losses`] |
+//! | run any command of `kafkarium ctl` | [`Cluster::run`] |
+//! | find out why a test has failed | [`Cluster::facts`], [`Cluster::keep`] |
 //!
 //! Every method returns when its effect is complete. In async code it blocks the thread of its
 //! caller, so a test whose spawned tasks have to continue meanwhile needs

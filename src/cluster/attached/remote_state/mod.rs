@@ -17,7 +17,6 @@ mod transactions;
 
 pub(super) use configs::MIN_ISR;
 pub(super) use groups::{AttachedClusterGroup, DescribedGroupType};
-use kafkarium_protocol::requests::{DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP};
 pub(super) use metadata::MetadataComparison;
 use quorum::ControllerOutage;
 pub(super) use quorum::{ABSENT_MS, PolledQuorum, denies_controller};
@@ -34,6 +33,7 @@ use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_observer::observation::DiskUsage;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
+use kafkarium_protocol::requests::{DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP};
 use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, UnavailableClusterData};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

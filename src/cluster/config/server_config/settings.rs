@@ -244,8 +244,7 @@ impl BrokerSettings {
         }
     }
 
-    /// Adds the settings without effect to the warnings and notices, or returns the
-    /// refusals.
+    /// Adds the settings without effect to the warnings and notices, or returns the refusals.
     pub(super) fn finish(self, messages: &mut StartMessages) -> Result<(), SettingsError> {
         if !self.refused.is_empty() {
             return Err(SettingsError(self.refused));

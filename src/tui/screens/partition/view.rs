@@ -1,12 +1,13 @@
 //! Draws the Partition screen: the replicas of a partition on one axis of offsets.
 //!
 //! ```text
-//! ‹ orders-0 ›  ◆ leader 3  epoch 8  ISR 3, 1  min ISR 2  HW 12,866 +212/s    ■ epoch 7  ■ epoch 8
-//! 1 cell = 1 record OFFSET        12,800              12,820              12,840
-//! 12,860 ◆ broker 3    ▏12,788 ▏12,796  ▏12,805▏12,812 ▏     ▏12,826 ▏     ▏12,840 ▏    ┊    ┃▏
-//! LEO 12,873 ◌ broker 2    ▏12,788 ▏12,796  ▏12,805▏12,812 ▏     ▏12,826 ▏     ⇤╱╱╱ 14 to cut ╱╱╱
-//! LEO 12,854 → 12,840 ╭─ 1 14 extra ─╮ ╭─ 2 Asks where ─╮ ╭─ 3 Cuts its log ─╮ ╭─ 4 Copies,
-//! rejoins ─╮ Leader epochs ──────────    Replica sets ──────────    Producers ────────── ```
+//! ‹ orders-0 ›  ◆ leader 3  epoch 8  ISR 3, 1  min ISR 2  HW 12,866 +212/s    ■ epoch 7  ■ epoch 8   1 cell = 1 record
+//! OFFSET        12,800              12,820              12,840              12,860
+//! ◆ broker 3    ▏12,788 ▏12,796  ▏12,805▏12,812 ▏     ▏12,826 ▏     ▏12,840 ▏    ┊    ┃▏            LEO 12,873
+//! ◌ broker 2    ▏12,788 ▏12,796  ▏12,805▏12,812 ▏     ▏12,826 ▏     ⇤╱╱╱ 14 to cut ╱╱╱              LEO 12,854 → 12,840
+//! ╭─ 1 14 extra ─╮ ╭─ 2 Asks where ─╮ ╭─ 3 Cuts its log ─╮ ╭─ 4 Copies, rejoins ─╮
+//! Leader epochs ──────────    Replica sets ──────────    Producers ──────────
+//! ```
 //! Invariants: drawing and the mouse share [`current_layout`]. Only one range of offsets of one
 //! partition is drawn.
 
