@@ -23,6 +23,9 @@ const MAX_RECORDS: i32 = 500;
 const FIRST_RECORDS: i32 = 10;
 /// Such a member asks for as many as its output takes in about this time, in milliseconds.
 const HOLD_TARGET_MS: u64 = 500;
+/// After this many responses in a row that have passed aborted records, a member asks for more
+/// records than it wants.
+const EXACT_SKIPS_MAX: u64 = 32;
 /// A request without a response has failed after this long, in milliseconds (`request.timeout.ms`).
 const REQUEST_TIMEOUT_MS: u64 = 30_000;
 
@@ -68,6 +71,10 @@ pub struct WorkloadShareConsumer {
     end_offsets: BTreeMap<i32, i64>,
     /// `None` unless it adapts to its output.
     record_limit: Option<AdaptiveRecordLimit>,
+    /// How many more records its caller takes; `None` without a limit.
+    wanted_count: Option<u64>,
+    /// The responses that have passed aborted records since it last held one.
+    consecutive_skips: u64,
     /// It has held a record for longer than its lock.
     has_expired_lock: bool,
 }
@@ -99,6 +106,8 @@ impl WorkloadShareConsumer {
             has_unconfirmed: false,
             end_offsets: BTreeMap::new(),
             record_limit: None,
+            wanted_count: None,
+            consecutive_skips: 0,
             has_expired_lock: false,
         }
     }
@@ -116,11 +125,22 @@ impl WorkloadShareConsumer {
         self.consumer.enable_end_confirmation();
     }
 
-    /// How many responses may have passed aborted records. Each of those passes an offset at least,
-    /// so a leader that never waits does not keep the number rising.
-    pub(crate) fn skipping_response_count(&self) -> u64 {
-        let ends = self.end_offsets.values().map(|end| end.unsigned_abs());
-        self.consumer.early_response_count().min(ends.fold(0, u64::saturating_add))
+    /// See [`ShareConsumer::enable_lag_lookup`].
+    pub(crate) fn enable_lag_lookup(&mut self) {
+        self.consumer.enable_lag_lookup();
+    }
+
+    /// Sets how many more records its caller takes. It acquires no more than those, because a
+    /// record that it releases has used up one of its deliveries.
+    pub(crate) fn set_wanted_count(&mut self, count: u64) {
+        self.consumer.enable_leader_turns();
+        self.wanted_count = Some(count);
+    }
+
+    /// How many records before its end offsets the group has not processed, although the leaders
+    /// have none for this member.
+    pub(crate) fn remaining_lag(&self) -> u64 {
+        self.consumer.remaining_lag(|partition| self.end_offsets.get(&partition.partition).copied())
     }
 
     /// Whether it has held a record for longer than its lock, so that the record comes again.
@@ -267,12 +287,22 @@ impl Client for WorkloadShareConsumer {
             self.consumer.set_max_records(limit.update(now_ms, has_records));
         }
 
-        self.consumer.set_fetch_paused(has_records);
+        if let Some(mut wanted) = self.wanted_count {
+            // Kafka passes only as many aborted records as a fetch asks for. The surplus behind a
+            // long transaction is released once, because no later read passes that again.
+            if self.consecutive_skips >= EXACT_SKIPS_MAX {
+                wanted = wanted.max(self.consecutive_skips);
+            }
+            let most = self.record_limit.map_or(MAX_RECORDS, |limit| limit.records);
+            self.consumer.set_max_records(i32::try_from(wanted).unwrap_or(most).min(most));
+        }
+
+        self.consumer.set_fetch_paused(has_records || self.wanted_count == Some(0));
         self.consumer.poll(now_ms)
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
-        let early_before = self.consumer.early_response_count();
+        let skipping_before = self.consumer.skipping_response_count();
         self.consumer.on_result(now_ms, call, result);
         self.collect_ack_results();
 
@@ -280,8 +310,10 @@ impl Client for WorkloadShareConsumer {
         if !self.consumer.unacknowledged_ranges().is_empty() {
             // The records of a fast output are gone before the next poll.
             limit.update(now_ms, true);
-        } else if self.consumer.early_response_count() > early_before {
+            self.consecutive_skips = 0;
+        } else if self.consumer.skipping_response_count() > skipping_before {
             limit.double();
+            self.consecutive_skips += 1;
         }
     }
 

@@ -240,3 +240,43 @@ fn a_read_warns_of_aborted_records_and_not_of_their_marker() {
     shell.0.ctl("topic delete-records t-0 --before 1");
     assert!(!warns(), "only its marker is left");
 }
+
+#[test]
+fn share_reads_with_a_limit_use_up_no_delivery_of_other_records() {
+    let shell = Shell(ServerProcess::start(&["--durability=memory"]));
+    shell.0.ctl("topic create jobs --assignment 1:2:3,2:3:1,3:1:2");
+    shell.0.ctl("config alter group crew --set share.auto.offset.reset=earliest");
+    for partition in 0..3 {
+        shell.0.ctl(&format!("produce jobs --partition {partition} --count 4"));
+    }
+
+    for max in [1, 1, 1, 1, 1, 1, 5] {
+        let ended = shell.run(&format!("{SHARE_READ} --max {max}"), "");
+        assert_eq!(ended.stdout.lines().count(), max, "{ended:?}");
+    }
+    let rest = shell.run(&format!("{SHARE_READ} --max 9"), "");
+    assert_eq!((rest.stdout.lines().count(), rest.stderr.contains("lag")), (1, false), "{rest:?}");
+}
+
+#[test]
+fn a_share_read_names_the_lag_that_another_member_holds() {
+    let shell = shell_with_jobs("");
+    // Its records wait for the full pipe.
+    let _holder = start_reading(&shell, SHARE_READ);
+    shell.0.ctl("wait acknowledged crew >= 50 --within 60s");
+
+    assert_contains(&shell.run(SHARE_READ, "").stderr, "crew still has a lag of");
+}
+
+#[test]
+fn a_share_read_with_read_committed_ends_at_the_last_stable_offset() {
+    let shell = shell_with_jobs("--set share.isolation.level=read_committed");
+    shell.0.ctl("produce jobs --value refund --open-transaction payer --transaction-timeout 10m");
+    shell.0.ctl("produce jobs --value late");
+    let reader = start_reading(&shell, SHARE_READ);
+    shell.0.ctl("transaction abort payer");
+
+    let ended = Ended::from(reader.wait_output());
+    assert_eq!((ended.stdout.lines().count(), ended.stderr.contains("lag")), (200, false));
+    assert_eq!(shell.run(SHARE_READ, "").stdout, "late\n");
+}

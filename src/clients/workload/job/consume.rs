@@ -283,6 +283,8 @@ pub struct ConsumeJob<K> {
     /// It runs instead of the consumer until the meaning of a number is known, or beside a member
     /// of a share group until that has its ends.
     end_lookup: Option<Box<EndOffsetLookup>>,
+    /// Whether that lookup has yet to begin, because a share group's isolation level is unknown.
+    awaits_isolation_level: bool,
     /// The partitions that have reached [`ConsumeJobOptions::end`].
     ended: BTreeSet<TopicPartition>,
     warnings: ReadWarnings,
@@ -298,6 +300,8 @@ pub struct ConsumeJob<K> {
     pub(super) has_stalled: bool,
     /// The responses of a share group's leaders that have passed aborted records.
     skipping_responses: u64,
+    /// The lag of its share group, if it has ended because the leaders had no records for it.
+    remaining_lag: u64,
     scanned: u64,
     selected: u64,
     /// The partitions that are not read to their ends, with their positions.
@@ -320,8 +324,9 @@ impl<K: RecordSink> ConsumeJob<K> {
         now: Instant,
     ) -> ConsumeJob<K> {
         let consumer = options.for_consumer();
-        let end_lookup = (options.has_ambiguous_number() || options.needs_share_ends())
-            .then(|| Box::new(EndOffsetLookup::new(&options.topic, consumer.clone())));
+        let end_lookup = options
+            .has_ambiguous_number()
+            .then(|| Box::new(EndOffsetLookup::new(&options.topic, consumer.clone(), false)));
 
         let mut consumer =
             AnyConsumer::new(&options.topic, &options.membership, consumer, member_id);
@@ -335,6 +340,9 @@ impl<K: RecordSink> ConsumeJob<K> {
         {
             member.adapt_to_output();
             member.enable_end_confirmation();
+            if options.until != ReadUntil::Interrupted {
+                member.enable_lag_lookup();
+            }
         }
 
         ConsumeJob {
@@ -342,6 +350,7 @@ impl<K: RecordSink> ConsumeJob<K> {
             consumer,
             lookup: TopicLookup::new(&options.topic),
             end_lookup,
+            awaits_isolation_level: options.needs_share_ends(),
             ended: BTreeSet::new(),
             warnings: ReadWarnings::default(),
             gaps: ReadGaps::default(),
@@ -353,6 +362,7 @@ impl<K: RecordSink> ConsumeJob<K> {
             stall: StallTimer::default(),
             has_stalled: false,
             skipping_responses: 0,
+            remaining_lag: 0,
             scanned: 0,
             selected: 0,
             unfinished: Vec::new(),
@@ -394,6 +404,15 @@ impl<K: RecordSink> ConsumeJob<K> {
             && self.selected < self.scanned
         {
             warnings.push(format!("{group} also moves past the records that --where leaves out"));
+        }
+        if let Some(group) = &membership.group
+            && self.remaining_lag > 0
+        {
+            warnings.push(format!(
+                "{group} still has a lag of {} in {topic}, but its leaders deliver no more \
+                 records: other members may hold them, or a transaction blocks them",
+                self.remaining_lag
+            ));
         }
         warnings
     }
@@ -448,6 +467,7 @@ impl<K: RecordSink> ConsumeJob<K> {
     pub fn is_at_end(&self) -> bool {
         self.consumer.is_at_end()
             && self.end_lookup.is_none()
+            && !self.awaits_isolation_level
             && self.unfinished.is_empty()
             && self.sink_state != SinkState::Flushing
     }
@@ -514,6 +534,12 @@ impl<K: RecordSink> ConsumeJob<K> {
 
         let is_success = matches!(outcome, JobOutcome::Complete | JobOutcome::AtLimit);
         let failure = if is_success { self.take_gap_failure() } else { None };
+        if let AnyConsumer::Share(member) = &self.consumer
+            && is_success
+            && member.consumer().is_drained()
+        {
+            self.remaining_lag = member.remaining_lag();
+        }
         self.outcome = Some(failure.unwrap_or(outcome));
         self.check_at = now.plus_millis(1);
 
@@ -607,8 +633,28 @@ impl<K: RecordSink> ConsumeJob<K> {
     /// Whether the leaders of a share group have passed aborted records since the last call.
     fn has_skipped_records(&mut self) -> bool {
         let AnyConsumer::Share(member) = &self.consumer else { return false };
-        let count = member.skipping_response_count();
+        let count = member.consumer().skipping_response_count();
         std::mem::replace(&mut self.skipping_responses, count) < count
+    }
+
+    /// Passes the number of wanted records to a member of a share group, and begins the lookup of
+    /// its ends once the group's isolation level is known.
+    fn update_share_bounds(&mut self) {
+        let wanted = self.wanted_count();
+        let AnyConsumer::Share(member) = &mut self.consumer else { return };
+        let options = &self.options;
+        if options.max_records < u64::MAX {
+            member.set_wanted_count(wanted);
+        }
+
+        if self.awaits_isolation_level
+            && let Some(read_committed) = member.consumer().is_read_committed()
+        {
+            let lookup =
+                EndOffsetLookup::new(&options.topic, options.for_consumer(), read_committed);
+            self.end_lookup = Some(Box::new(lookup));
+            self.awaits_isolation_level = false;
+        }
     }
 
     /// Decides between offsets and times once the end offsets are known, and starts the consumer.
@@ -872,7 +918,9 @@ impl<K: RecordSink> ConsumeJob<K> {
 
     /// Ends a job that reads to the end, once it is there or has waited in vain for partitions.
     fn check_end(&mut self, now: Instant) -> ControlFlow<JobOutcome> {
-        if self.is_at_end() {
+        let awaits_lag =
+            matches!(&self.consumer, AnyConsumer::Share(member) if member.consumer().awaits_lag());
+        if self.is_at_end() && !awaits_lag {
             return Break(JobOutcome::Complete);
         }
 
@@ -940,6 +988,7 @@ impl<K: RecordSink> ConsumeJob<K> {
 
 impl<K: RecordSink> Client for ConsumeJob<K> {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        self.update_share_bounds();
         let output = if self.is_looking_for_topic() {
             self.lookup.poll(now_ms)
         } else if let Some(lookup) = &mut self.end_lookup {

@@ -34,10 +34,15 @@ impl EndOffsetLookup {
     /// The ids of its requests. A late response must not reach the job's consumer.
     pub(super) const REQUEST_IDS: Range<u64> = 1 << 62..1 << 63;
 
-    pub(super) fn new(topic: &str, options: ConsumerOptions) -> EndOffsetLookup {
+    /// With `read_committed`, the ends are the last stable offsets.
+    pub(super) fn new(
+        topic: &str,
+        options: ConsumerOptions,
+        read_committed: bool,
+    ) -> EndOffsetLookup {
         let options = ConsumerOptions {
             start: StartOffset::Latest,
-            read_committed: false,
+            read_committed,
             end_rule: EndOffsetRule::LastFetched,
             reports_gaps: false,
             ..options

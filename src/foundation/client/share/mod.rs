@@ -10,10 +10,12 @@
 //!
 //! Not here: how long records are processed.
 
+mod backlog;
 mod renewal;
 mod responses;
 #[cfg(test)]
 mod tests;
+mod turns;
 
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
@@ -21,6 +23,7 @@ use crate::{
     Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
     DestinationBroker, InFlightRequests,
 };
+use backlog::{BacklogQuery, ShareBacklog};
 use kafka_protocol::messages::{
     GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse, share_acknowledge_request as acknowledge,
@@ -33,6 +36,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::newer_versions::{ACKNOWLEDGE_IS_RENEW_ACK, ACQUIRE_MODE};
 use kafkarium_protocol::requests::{GROUP_KEY, find_coordinator_request};
 use std::collections::{BTreeMap, BTreeSet};
+use turns::LeaderTurns;
 use uuid::Uuid;
 
 /// The pause before a retry, in milliseconds (`retry.backoff.ms`).
@@ -133,6 +137,7 @@ type PendingShareAck = (AcquiredOffsetRange, AcknowledgeType);
 enum ShareConsumerRequestKind {
     Coordinator,
     Metadata,
+    Backlog(BacklogQuery),
     Heartbeat {
         epoch: i32,
         requested_ms: u64,
@@ -165,6 +170,9 @@ struct ShareConsumerSession {
     renew_not_before_ms: u64,
     /// The number of consecutive empty responses that count towards the end.
     empty_responses: u32,
+    /// The number of consecutive empty responses that the leader has not held, and that were
+    /// followed by a fetch without a pause.
+    early_responses: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -215,8 +223,12 @@ pub struct ShareConsumer {
     /// Whether empty responses count only if their leader has held them, and only for partitions
     /// that it has served.
     confirms_end: bool,
-    /// The number of empty responses that were not held.
-    early_responses: u64,
+    /// The number of empty responses that may have passed aborted records.
+    skipping_responses: u64,
+    /// What a member that confirms the end knows of the records that its group has not processed.
+    backlog: ShareBacklog,
+    /// `None` if it fetches from all leaders at once.
+    turns: Option<LeaderTurns>,
     /// The shortest time that a heartbeat has taken, in milliseconds.
     round_trip_ms: Option<u32>,
     /// The brokers that can renew locks.
@@ -256,7 +268,9 @@ impl ShareConsumer {
             refusal: None,
             renews_locks: false,
             confirms_end: false,
-            early_responses: 0,
+            skipping_responses: 0,
+            backlog: ShareBacklog::default(),
+            turns: None,
             round_trip_ms: None,
             renewing_brokers: BTreeSet::new(),
             lock_ms: 0,
@@ -304,17 +318,22 @@ impl ShareConsumer {
 
     /// How often a leader has answered at once and without records, as Kafka does while it passes
     /// aborted ones. Only a member that confirms the end counts that.
-    pub fn early_response_count(&self) -> u64 {
-        self.early_responses
+    pub fn skipping_response_count(&self) -> u64 {
+        self.skipping_responses
     }
 
     /// How long a leader may hold the next fetch, in milliseconds.
     fn max_wait_ms(&self) -> u32 {
+        let mut wait_ms = self.options.max_wait_ms;
+        if let Some(turns) = &self.turns {
+            wait_ms = turns.max_wait_ms(wait_ms);
+        }
+
         match self.round_trip_ms {
-            Some(round_trip_ms) if self.confirms_end => {
-                self.options.max_wait_ms.max(WAIT_ROUND_TRIPS * round_trip_ms)
+            Some(round_trip_ms) if self.confirms_end && wait_ms > 0 => {
+                wait_ms.max(WAIT_ROUND_TRIPS * round_trip_ms)
             }
-            _ => self.options.max_wait_ms,
+            _ => wait_ms,
         }
     }
 
@@ -559,6 +578,7 @@ impl ShareConsumer {
         if self.lacks_leaders(&by_leader) {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
         }
+        let turn = self.leader_in_turn(now_ms, output, &by_leader);
         for broker in self.sessions.keys().copied().collect::<Vec<_>>() {
             by_leader.entry(broker).or_default();
         }
@@ -598,7 +618,8 @@ impl ShareConsumer {
                     .into_iter()
                     .partition(|(range, _)| range.session == number);
             self.pending_acks = others;
-            if is_last || self.is_fetch_paused {
+            let awaits_turn = self.turns.is_some() && turn != Some(broker);
+            if is_last || self.is_fetch_paused || awaits_turn {
                 if is_last || !acks.is_empty() {
                     self.send_acknowledge(now_ms, output, broker, acks, is_last);
                 }
@@ -770,7 +791,7 @@ impl ShareConsumer {
                     .collect(),
             )
             .with_forgotten_topics_data(forgotten.collect());
-        if self.renews_locks {
+        if self.renews_locks || self.turns.is_some() {
             // An older broker ignores it, as every tagged field that it does not know.
             ACQUIRE_MODE.set_tagged_value(&mut request.unknown_tagged_fields, RECORD_LIMIT_MODE);
         }
@@ -925,7 +946,9 @@ impl Client for ShareConsumer {
             return output;
         }
         self.find_coordinator(now_ms, &mut output);
+        self.request_isolation_level(&mut output);
         self.poll_sessions(now_ms, &mut output);
+        self.refresh_backlog(now_ms, &mut output);
         self.refresh_metadata(now_ms, &mut output);
         self.send_heartbeat(now_ms, &mut output);
         output
@@ -966,6 +989,9 @@ impl Client for ShareConsumer {
                 }
                 None => self.metadata_at_ms = Some(now_ms + RETRY_BACKOFF_MS),
             },
+            ShareConsumerRequestKind::Backlog(query) => {
+                self.on_backlog_response(now_ms, query, response)
+            }
             ShareConsumerRequestKind::Heartbeat { epoch, requested_ms } => {
                 let response = match response {
                     Some(Response::ShareGroupHeartbeat(response)) => Some(response),

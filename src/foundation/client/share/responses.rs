@@ -21,6 +21,26 @@ use std::ops::RangeInclusive;
 
 /// A leader has held a response if it arrives after this share of the fetch's waiting time.
 const HELD_PERCENT_MIN: u64 = 90;
+/// So many early responses in a row cause no pause, whatever their reason is.
+const EARLY_RESPONSES_MAX: u64 = 8;
+
+/// What a response to a ShareFetch shows of its leader's records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ShareFetchOutcome {
+    /// The member has acquired some.
+    Records,
+    /// Nothing, because the fetch has failed or was throttled.
+    Unknown,
+    /// None was ready for a fetch that did not let the leader wait.
+    NoneReady,
+    /// The leader has answered without records before its time was over. Kafka does that if all
+    /// that it has acquired belongs to aborted transactions
+    /// (`SharePartition.maybeFilterAbortedTransactionalAcquiredRecords`), and for as long as the
+    /// group is beyond the last stable offset (`DelayedShareFetch.isMinBytesSatisfied`).
+    Early,
+    /// The leader has waited in vain.
+    Empty,
+}
 
 impl ShareConsumer {
     /// Handles the response to a ShareFetch or ShareAcknowledge: delivers its records, completes
@@ -68,8 +88,11 @@ impl ShareConsumer {
                 if response.error_code == 0 {
                     self.collect_acquired_records(now_ms, broker, number, requested_ms, &response);
                 }
-                let held_min_ms = u64::from(max_wait_ms) * HELD_PERCENT_MIN / 100;
-                self.count_empty_response(broker, &response, now_ms >= requested_ms + held_min_ms);
+                let outcome = self.classify_fetch(&response, max_wait_ms, now_ms - requested_ms);
+                self.count_empty_response(now_ms, broker, outcome);
+                if let Some(turns) = &mut self.turns {
+                    turns.on_response(broker, outcome);
+                }
                 self.find_refusal(&response);
                 (ErrorCode::from_code(response.error_code), codes)
             }
@@ -120,26 +143,62 @@ impl ShareConsumer {
         }
     }
 
-    /// Counts a response as empty if it shows that the leader has no records for the member. One
-    /// with an error or a throttle time does not, and neither does one that the leader has not
-    /// held: Kafka answers at once if all that it has acquired belongs to aborted transactions
-    /// (`SharePartition.maybeFilterAbortedTransactionalAcquiredRecords`).
-    fn count_empty_response(
-        &mut self,
-        broker: BrokerId,
+    /// The outcome of a fetch with this waiting time, whose response has come after `took_ms`.
+    fn classify_fetch(
+        &self,
         response: &ShareFetchResponse,
-        was_held: bool,
-    ) {
+        max_wait_ms: u32,
+        took_ms: u64,
+    ) -> ShareFetchOutcome {
         let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-        let is_empty = response.error_code == 0
-            && response.throttle_time_ms == 0
-            && partitions.all(|one| one.error_code == 0 && one.acquired_records.is_empty());
-        let is_early = is_empty && self.confirms_end && !was_held;
-        self.early_responses += u64::from(is_early);
+        let has_records = partitions.clone().any(|one| !one.acquired_records.is_empty());
+        let has_error = response.error_code != 0 || partitions.any(|one| one.error_code != 0);
+        let was_held = took_ms >= u64::from(max_wait_ms) * HELD_PERCENT_MIN / 100;
 
-        if let Some(session) = self.sessions.get_mut(&broker) {
-            session.empty_responses =
-                if is_empty && !is_early { session.empty_responses.saturating_add(1) } else { 0 };
+        if has_records {
+            ShareFetchOutcome::Records
+        } else if has_error || response.throttle_time_ms != 0 {
+            ShareFetchOutcome::Unknown
+        } else if max_wait_ms == 0 && self.turns.is_some() {
+            ShareFetchOutcome::NoneReady
+        } else if self.confirms_end && !was_held {
+            ShareFetchOutcome::Early
+        } else {
+            ShareFetchOutcome::Empty
+        }
+    }
+
+    /// Counts a response as empty if it shows that the leader has no records for the member. An
+    /// early one does so once aborted records no longer explain it, and the member then waits in
+    /// place of the leader.
+    fn count_empty_response(&mut self, now_ms: u64, broker: BrokerId, outcome: ShareFetchOutcome) {
+        let skippable = self.skippable_offset_count(broker);
+        let Some(session) = self.sessions.get_mut(&broker) else { return };
+        let may_skip = session.early_responses < EARLY_RESPONSES_MAX + skippable.unwrap_or(0);
+
+        match outcome {
+            ShareFetchOutcome::Records | ShareFetchOutcome::Unknown => {
+                session.empty_responses = 0;
+                session.early_responses = 0;
+                self.backlog.forget_lag();
+            }
+            ShareFetchOutcome::NoneReady => {}
+            ShareFetchOutcome::Empty => {
+                session.empty_responses = session.empty_responses.saturating_add(1);
+                session.early_responses = 0;
+            }
+            ShareFetchOutcome::Early if may_skip => {
+                session.empty_responses = 0;
+                session.early_responses += 1;
+                self.skipping_responses += 1;
+            }
+            ShareFetchOutcome::Early => {
+                if skippable.is_some() {
+                    session.empty_responses = session.empty_responses.saturating_add(1);
+                }
+                session.not_before_ms = now_ms + u64::from(self.options.max_wait_ms);
+                self.backlog.paused_leaders.insert(broker);
+            }
         }
     }
 
