@@ -13,7 +13,6 @@ use std::io::{self, BufRead, BufReader, IsTerminal, Read, Seek, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
-use std::time::Duration;
 
 /// The name of standard input in errors.
 pub(crate) const STDIN_NAME: &str = "standard input";
@@ -97,30 +96,24 @@ pub(crate) fn read_answer(is_cancelled: impl Fn() -> bool) -> io::Result<Option<
 pub(crate) enum StdinState {
     /// A pipe or a file with at least one byte.
     HasInput,
-    /// An open pipe to which nothing was written yet.
-    Silent,
-    /// The end of a pipe or a file.
+    /// A pipe or a file without a byte, so far or for good.
     Empty,
     /// A device, such as a terminal or `/dev/null`.
     NoInput,
 }
 
-/// Looks at standard input without taking a byte. It waits up to `timeout` for a silent pipe.
-pub(crate) fn peek_stdin(timeout: Duration) -> StdinState {
+/// Looks at standard input without taking a byte.
+pub(crate) fn peek_stdin() -> StdinState {
     let stdin = io::stdin().as_fd().try_clone_to_owned();
-    stdin.and_then(|stdin| peek(File::from(stdin), timeout)).unwrap_or(StdinState::NoInput)
+    stdin.and_then(|stdin| peek(File::from(stdin))).unwrap_or(StdinState::NoInput)
 }
 
-fn peek(mut input: File, timeout: Duration) -> io::Result<StdinState> {
+fn peek(mut input: File) -> io::Result<StdinState> {
     let metadata = input.metadata()?;
     let kind = metadata.file_type();
 
     // Node.js and some shells use a socket in place of a pipe.
     let has_input = if kind.is_fifo() || kind.is_socket() {
-        let timeout = Timespec::try_from(timeout).map_err(io::Error::other)?;
-        if poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&timeout))? == 0 {
-            return Ok(StdinState::Silent);
-        }
         rustix::io::ioctl_fionread(&input)? > 0
     } else if kind.is_file() {
         input.stream_position()? < metadata.len()

@@ -32,9 +32,6 @@ use std::time::Duration;
 
 /// How long a row of CSV from a pipe waits for the rows that show its decimal sign.
 const LOOKAHEAD_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a line that can both read and generate records waits for the first byte of a pipe. A
-/// program may have left its pipe open without any input.
-const FIRST_INPUT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The text below the options in `--help`.
 const LONG_HELP: &str = "\
@@ -233,14 +230,17 @@ impl ProduceArgs {
     /// Whether the records come from a file or from standard input. If not, they are generated.
     fn reads_input(&self, produce: &ProduceRecordsCommandArgs) -> bool {
         let records = &produce.records;
+        // What has arrived so far must not decide: the program before a pipe may be slow.
+        let is_redirected = input::peek_stdin() != StdinState::NoInput;
+
         if self.options.file.is_some() {
             true
         } else if records.value.is_some() || records.size.is_some() || records.count.is_some() {
             false
         } else if records.tombstone {
-            self.options.key_separator.is_some() && wait_for_input()
+            self.options.key_separator.is_some() && is_redirected
         } else {
-            self.entrance() == Entrance::Shell || (!has_host_option(produce) && wait_for_input())
+            self.entrance() == Entrance::Shell || (!has_host_option(produce) && is_redirected)
         }
     }
 
@@ -401,24 +401,6 @@ impl ProduceArgs {
     }
 }
 
-/// Whether standard input is a pipe or a file that has input. It warns if one has none.
-fn wait_for_input() -> bool {
-    let state = input::peek_stdin(FIRST_INPUT_TIMEOUT);
-    match state {
-        StdinState::Silent => output::print_warning(&format!(
-            "standard input has sent nothing for {} s, so the records are generated: \
-             `--file -` waits for it, and `-n 1` does not",
-            FIRST_INPUT_TIMEOUT.as_secs()
-        )),
-        StdinState::Empty => output::print_warning(
-            "standard input is empty, so the records are generated: `--file -` writes only \
-             the input, and `--count N` generates records without this warning",
-        ),
-        StdinState::HasInput | StdinState::NoInput => {}
-    }
-    state == StdinState::HasInput
-}
-
 /// Runs a `produce` that generates its records, and warns of the input and options that it ignores.
 pub(crate) fn with_generator_warnings(
     produce: &ProduceRecordsCommandArgs,
@@ -443,7 +425,7 @@ fn warn_of_unused_name(produce: &ProduceRecordsCommandArgs) {
 
 /// Warns if standard input has input. Returns whether it has.
 fn warn_of_unread_input() -> bool {
-    let has_input = input::peek_stdin(Duration::ZERO) == StdinState::HasInput;
+    let has_input = input::peek_stdin() == StdinState::HasInput;
     if has_input {
         output::print_warning("standard input is not read, because the records are generated");
     }

@@ -127,7 +127,7 @@ fn produce_reports_when_standard_input_decides_its_records() {
 
     for (options, input, expected) in [
         ("--socket control", "a\n", Some("come from standard input. To prevent that")),
-        ("--data data", "", Some("warning: standard input is empty")),
+        ("--data data", "", Some("come from standard input. To prevent that")),
         ("--socket control --file -", "a\n", None),
         ("--socket control --count 1", "", None),
     ] {

@@ -56,10 +56,34 @@ fn piped_input_is_written_also_with_a_socket_and_as_tombstones() {
     assert_eq!(shell.last_record(), "t-0@1 pear");
 
     shell.run("produce t --socket control", "");
+    assert_eq!(shell.last_record(), "t-0@1 pear");
+    shell.command("produce t --socket control").run_to_end().assert_success();
     assert_eq!(shell.last_record(), "t-0@2 record 1");
 
     shell.run("produce t --tombstone --key-separator :", "alice:\nbob:old\n");
     assert_eq!(shell.last_record(), "t-0@4 bob  (tombstone)");
+}
+
+#[test]
+fn a_pipe_is_the_input_before_it_has_sent_a_byte() {
+    let shell = Shell::new();
+    let errors = shell.0.folder().join("errors");
+    for (options, expected) in
+        [("", "t-0@0 tea:"), ("--tombstone --key-separator :", "t-0@1 tea  (tombstone)")]
+    {
+        let mut command = shell.command(&format!("produce t --socket control {options}"));
+        let (reader, mut writer) = io::pipe().expect("a pipe");
+        let stderr = std::fs::File::create(&errors).expect("a file");
+        let producer = ChildProcess::spawn(command.stdin(reader).stderr(stderr));
+        crate::support::eventually("the choice of the input", || {
+            std::fs::read_to_string(&errors).ok().filter(|text| text.contains("come from standard"))
+        });
+
+        io::Write::write_all(&mut writer, b"tea:\n").expect("written");
+        drop(writer);
+        Ended::from(producer.wait_output()).assert_success();
+        assert_eq!(shell.last_record(), expected);
+    }
 }
 
 #[test]
