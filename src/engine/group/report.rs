@@ -261,6 +261,7 @@ fn streams_snapshot(
         }
         StreamsGroupState::Stable => (ConsumerGroupState::Stable, ClassicGroupState::Stable),
     };
+    let is_committed = |rebalance: &&RebalanceStart| rebalance.generation < group.epoch();
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,
@@ -309,6 +310,7 @@ fn streams_snapshot(
         rebalances: timers
             .into_iter()
             .flat_map(|timers| timers.recent_rebalances())
+            .filter(is_committed)
             .cloned()
             .collect(),
     }

@@ -8,7 +8,7 @@ use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
 use crate::group::shard::GroupShard;
-use crate::group::state::ClassicGroupState;
+use crate::group::state::{ClassicGroupState, RebalanceStart};
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::rebalance_timeout_ms;
 use crate::group::streams::record::{SubtopologyTasks, TasksByRole};
@@ -183,6 +183,12 @@ impl GroupShard {
         let events =
             after.change_events_from(before, id, &format!("{} sent a heartbeat", heartbeat.member));
         self.apply_operation_result(cx, context, GroupOperationResult { events, ..outcome });
+
+        let cause = match heartbeat.epoch {
+            0 => format!("{} joined", heartbeat.member),
+            _ => "its members, topology or topics have changed".to_owned(),
+        };
+        self.record_streams_rebalance(cx, id, (before.epoch, after.epoch), cause);
 
         let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.epoch);
         let session_deadline = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
@@ -359,6 +365,7 @@ impl GroupShard {
             context,
             GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
         );
+        self.record_streams_rebalance(cx, id, (before.epoch, after.epoch), cause.to_owned());
 
         let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
         if is_empty && let Some(group) = self.streams.get_mut(id) {
@@ -366,6 +373,23 @@ impl GroupShard {
             group.shut_down_by = None;
         }
         self.cancel_removed_member_timers(ModernGroupKind::Streams, id, members);
+    }
+
+    /// Records a new group epoch for observers, if its records were written.
+    fn record_streams_rebalance(
+        &mut self,
+        cx: &Ctx,
+        id: &str,
+        (before, after): (i32, i32),
+        cause: String,
+    ) {
+        let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after);
+        if is_written
+            && after > before
+            && let Some(group) = self.streams.get_mut(id)
+        {
+            group.timers.record_rebalance(RebalanceStart { at: cx.now, generation: before, cause });
+        }
     }
 }
 

@@ -186,6 +186,14 @@ fn tasks_move_to_a_new_member_when_they_are_revoked() {
     cluster.advance(11_000);
     assert_eq!(state(&mut cluster), "Empty", "it was silent for too long");
     assert_eq!(error(&first.heartbeat(&mut cluster)), ErrorCode::UnknownMemberId);
+
+    let broker = cluster.broker();
+    let groups = broker.group_coordinators().snapshot(broker.metadata_image(), &cluster.config);
+    let causes = Vec::from_iter(groups[0].rebalances.iter().map(|one| one.cause.as_str()));
+    assert_eq!(
+        (causes.len(), causes[0], &causes[2..4]),
+        (5, "a joined", &["b joined", "b left"][..])
+    );
 }
 
 #[test]
