@@ -1,9 +1,9 @@
-//! Share groups and Streams groups as their coordinators describe them: members, subscriptions and
-//! start offsets.
+//! Share groups and Streams groups as their coordinators describe them: members, subscriptions,
+//! assignments and start offsets.
 //!
 //! Invariant: the observer treats the start offset of a share partition as a committed offset.
 //!
-//! Not here: the states of single records and the tasks of members, which the screens show only for
+//! Not here: the states of single records and the names of tasks, which the screens show only for
 //! a hosted cluster.
 
 use super::PolledClusterState;
@@ -14,6 +14,7 @@ use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::StreamsGroupDescribeResponse;
+use kafkarium_protocol::messages::streams::{DescribedSubtopology, TaskIds};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -29,10 +30,11 @@ fn is_start_offset_unavailable(error: ErrorCode) -> bool {
     )
 }
 
-/// A member by its id, client id and host, with the topics that it reads.
+/// A member by its id, client id and host, with the topics and the partitions that it reads.
 fn member_snapshot(
     [id, client, host]: [&StrBytes; 3],
     subscribes: Vec<Arc<str>>,
+    owns: Vec<(String, i32)>,
 ) -> GroupMemberSnapshot {
     GroupMemberSnapshot {
         member: Arc::from(id.as_str()),
@@ -43,7 +45,7 @@ fn member_snapshot(
         expires_at: None,
         session_timeout_ms: 0,
         rebalance_timeout_ms: 0,
-        owns: Vec::new(),
+        owns,
         progress: None,
         tasks: Vec::new(),
     }
@@ -71,9 +73,13 @@ impl PolledClusterState {
             let members = group.members.iter().map(|member| {
                 let topics =
                     member.subscribed_topic_names.iter().map(|topic| Arc::from(topic.as_str()));
+                let owns = member.assignment.topic_partitions.iter().flat_map(|topic| {
+                    topic.partitions.iter().map(|number| (topic.topic_name.to_string(), *number))
+                });
                 member_snapshot(
                     [&member.member_id, &member.client_id, &member.client_host],
                     topics.collect(),
+                    owns.collect(),
                 )
             });
 
@@ -102,16 +108,19 @@ impl PolledClusterState {
                 continue;
             }
 
+            let topology = group.topology.as_ref();
             let subtopologies =
-                group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
+                topology.and_then(|one| one.subtopologies.as_deref()).unwrap_or_default();
             let topics: Vec<Arc<str>> = subtopologies
+                .iter()
                 .flat_map(|one| &one.source_topics)
                 .map(|topic| Arc::from(topic.as_str()))
                 .collect();
             let members = group.members.iter().map(|member| {
                 let names = [&member.member_id, &member.client_id, &member.client_host];
                 let instance = member.instance_id.as_ref().map(|id| Arc::from(id.as_str()));
-                GroupMemberSnapshot { instance, ..member_snapshot(names, topics.clone()) }
+                let owns = self.task_partitions(subtopologies, &member.assignment.active_tasks);
+                GroupMemberSnapshot { instance, ..member_snapshot(names, topics.clone(), owns) }
             });
 
             let state = parse_group_state(&group.group_state);
@@ -122,6 +131,31 @@ impl PolledClusterState {
                 ..known
             });
         }
+    }
+
+    /// The partitions that tasks read: in each source topic of their subtopology, the one with the
+    /// task's number.
+    fn task_partitions(
+        &self,
+        subtopologies: &[DescribedSubtopology],
+        tasks: &[TaskIds],
+    ) -> Vec<(String, i32)> {
+        let mut partitions = Vec::new();
+        for TaskIds { subtopology_id, partitions: numbers, .. } in tasks {
+            let Some(one) = subtopologies.iter().find(|one| one.subtopology_id == *subtopology_id)
+            else {
+                continue;
+            };
+
+            let repartition = one.repartition_source_topics.iter().map(|info| &info.name);
+            for name in one.source_topics.iter().chain(repartition) {
+                let Some(topic) = self.image.topic_by_name(name) else { continue };
+                let existing =
+                    numbers.iter().filter(|number| topic.partitions.contains_key(number));
+                partitions.extend(existing.map(|number| (name.to_string(), *number)));
+            }
+        }
+        partitions
     }
 
     /// Stores the start offsets of share groups. Records beyond them that are already acknowledged
