@@ -18,7 +18,9 @@ pub(crate) mod sentences;
 use super::headline::sentence::HeadlineSeverity;
 use super::headline::{self};
 use super::numbers::{format_cluster_time, format_count, format_event_time, pluralize};
-use kafkarium_view::{ClusterView, LedgerView, TimelineEvent, TimelineEventKind, ViewTimeMode};
+use kafkarium_view::{
+    ClusterView, ExplanationSubject, LedgerView, TimelineEvent, TimelineEventKind, ViewTimeMode,
+};
 use std::collections::BTreeMap;
 
 /// The most lines of changes at once.
@@ -36,7 +38,8 @@ pub struct PlainModeReporter {
     /// The texts of the events in the last view's timeline, by id.
     event_texts: BTreeMap<u64, String>,
     at_ms: u64,
-    chip: String,
+    /// The chip and the subject of the last headline.
+    headline: Option<(String, ExplanationSubject)>,
     clock: ViewTimeMode,
     ledger_counts: Option<LedgerCounts>,
     /// When the progress of the restart that is running was last printed, in milliseconds.
@@ -66,7 +69,7 @@ impl PlainModeReporter {
         self.skip_events(view);
         self.at_ms = view.at_ms;
         self.clock = view.clock;
-        self.chip = headline.chip;
+        self.headline = Some((headline.chip, headline.subject));
         self.ledger_counts = view.ledger.as_ref().map(ledger_counts);
 
         let mut lines = sentences::describe_name_and_addresses(view);
@@ -237,10 +240,15 @@ impl PlainModeReporter {
 
     fn report_headline_change(&mut self, view: &ClusterView) -> Option<(u64, String)> {
         let headline = headline::cluster_headline(view);
-        if headline.chip == self.chip {
+        let topic = (headline.chip.clone(), headline.subject.clone());
+        let (chip, subject) = self.headline.replace(topic).unzip();
+
+        // Without a problem, the subject is only what `w` would explain.
+        let is_same_subject =
+            headline.level == HeadlineSeverity::Good || subject.as_ref() == Some(&headline.subject);
+        if chip.as_ref() == Some(&headline.chip) && is_same_subject {
             return None;
         }
-        self.chip.clone_from(&headline.chip);
 
         // When all is well again, the verdict on the records is added.
         let ledger_text = match (headline.level, &view.ledger) {
