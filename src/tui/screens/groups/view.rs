@@ -29,7 +29,7 @@ use crate::widgets::mark::group_state_glyph;
 use crate::widgets::panel::{Panel, stack};
 use crate::widgets::sparkline;
 use kafkarium_view::{
-    ClusterView, GroupDetail, GroupRow, GroupSort, GroupState, GroupsViewParameters,
+    ClusterView, GroupDetail, GroupRow, GroupSort, GroupState, GroupsViewParameters, Measured,
 };
 use ratatui::layout::Rect;
 
@@ -443,8 +443,8 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     let states = state_sequence(group);
     let step = (area.width / states.len() as u16).clamp(8, 32);
     let has_notes = area.height >= 2;
-    let stuck_since_ms =
-        group.stuck_summary(view.at_ms).map(|stuck| view.at_ms.saturating_sub(stuck.stalled_ms));
+    let stalled = group.stuck_summary(view.at_ms).filter(|stuck| stuck.stalled_ms > 0);
+    let stuck_since_ms = stalled.map(|stuck| view.at_ms.saturating_sub(stuck.stalled_ms));
     let is_stuck = stuck_since_ms.is_some();
 
     for (at, (state, word, note)) in (0..).zip(states) {
@@ -503,7 +503,8 @@ fn present_state_note(
     {
         let progress = format!(" {joined} of {} joined", group.members.len());
         let Some(ends_ms) = group.state_ends_ms else { return progress };
-        let left = format_duration(ends_ms.saturating_sub(view.at_ms));
+        // It ends earlier if the others join, or their sessions expire.
+        let left = Measured::AtMost(ends_ms.saturating_sub(view.at_ms)).format(format_duration);
         return fitting(format!("{progress}, {left} left"), progress);
     }
 
