@@ -9,6 +9,7 @@ use super::{BrokerId, ClusterProblemDiagnosis, DiagnosisCause, Measured, Partiti
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordRange, lag, member_label};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
+use std::mem::discriminant;
 use std::sync::Arc;
 
 /// The index of each group in an order.
@@ -175,6 +176,8 @@ pub enum GroupLagTrend {
     Grows,
     /// A member commits nothing although records wait.
     Stuck,
+    /// It keeps moving its committed offsets back.
+    StartsOver,
     /// It has a lag and no consumer.
     NoMember,
     /// Its lag is larger than its commits explain, and does not grow.
@@ -192,6 +195,19 @@ pub enum GroupLagTrend {
     Idle,
 }
 
+/// How a group fails to advance in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StuckReason {
+    /// Its committed offset does not move.
+    NoCommit,
+    /// The group is stable, and has no committed offset in any partition.
+    NeverCommitted,
+    /// The group subscribes to the topic, but has assigned the partition to no member.
+    Unassigned,
+    /// Its committed offset has moved back twice, this many milliseconds apart.
+    StartsOver { period_ms: u64 },
+}
+
 /// A group with members that makes no progress although records wait, whatever its state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StuckGroup {
@@ -204,9 +220,8 @@ pub struct StuckGroup {
     pub stalled_ms: u64,
     /// How many records wait there.
     pub behind: u64,
-    /// The group subscribes to their topic, but has assigned them to no member.
-    pub is_unassigned: bool,
-    /// The cause, if it was looked for. Unassigned partitions have none.
+    pub reason: StuckReason,
+    /// The cause, if it was looked for. Only [`StuckReason::NoCommit`] has one.
     pub diagnosis: Option<ClusterProblemDiagnosis>,
 }
 
@@ -403,8 +418,11 @@ pub struct GroupPartitionView {
     /// The age of the record at the committed offset, in milliseconds; 0 if there is none.
     pub age_ms: Measured,
     /// How long the committed offset has not moved although it could have, in milliseconds; 0
-    /// unless the group is stuck there.
+    /// unless a commit is overdue there.
     pub stalled_ms: u64,
+    /// How the group fails to advance there, if it does. [`GroupDetail::stuck_summary`] decides
+    /// whether the partition is unassigned.
+    pub stuck_reason: Option<StuckReason>,
     /// The lag of the last minute, the newest last.
     pub lag_history: Vec<u64>,
 }
@@ -420,6 +438,27 @@ impl GroupDetail {
     pub fn joined_members(&self) -> Option<usize> {
         let joined = self.members.iter().filter(|member| member.last_request_ms.is_none());
         self.members.iter().all(GroupMember::has_session).then(|| joined.count())
+    }
+
+    /// The members for which its rebalance waits, as far as that is reported: they have not joined
+    /// again, or have not reached the new epoch.
+    pub fn awaited_members(&self) -> Vec<&GroupMember> {
+        let is_awaited = |member: &&GroupMember| match (self.state, member.epoch) {
+            (GroupState::Preparing, _) => member.last_request_ms.is_some(),
+            (GroupState::Reconciling, Some(epoch)) => Some(epoch) < self.target_epoch,
+            _ => false,
+        };
+        self.members.iter().filter(is_awaited).collect()
+    }
+
+    /// A member's name in a sentence: its client id, or its label if others have the same.
+    pub fn member_name(&self, member: &GroupMember) -> String {
+        let namesakes = self.members.iter().filter(|other| other.client == member.client);
+        if member.client.is_empty() || namesakes.count() > 1 {
+            member.label()
+        } else {
+            member.client.to_string()
+        }
     }
 
     /// Whether its members share records.
@@ -441,20 +480,28 @@ impl GroupDetail {
         // Around a rebalance, a partition is only between two owners.
         let is_settled =
             self.state == GroupState::Stable && now_ms >= self.since_ms + STUCK_AFTER_MS;
-        let lacks_member = |one: &GroupPartitionView| is_settled && one.owner.is_none();
+        let reason_of = |one: &GroupPartitionView| match one.stuck_reason? {
+            _ if is_settled && one.owner.is_none() && one.stalled_ms > 0 => {
+                Some(StuckReason::Unassigned)
+            }
+            reason => Some(reason),
+        };
 
-        let mut stalled = Vec::from_iter(self.partitions.iter().filter(|one| one.stalled_ms > 0));
+        let mut stalled =
+            Vec::from_iter(self.partitions.iter().filter(|one| one.stuck_reason.is_some()));
         stalled.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
         let worst = *stalled.first()?;
-        let is_unassigned = lacks_member(worst);
-        stalled.retain(|one| lacks_member(one) == is_unassigned);
+        let reason = reason_of(worst)?;
+        stalled.retain(|one| {
+            reason_of(one).is_some_and(|other| discriminant(&other) == discriminant(&reason))
+        });
         Some(StuckGroup {
             name: Arc::clone(&self.name),
             partition: worst.name.clone(),
             partitions: stalled.len(),
             stalled_ms: worst.stalled_ms,
             behind: stalled.iter().filter_map(|one| one.lag().value()).sum(),
-            is_unassigned,
+            reason,
             diagnosis: None,
         })
     }

@@ -86,7 +86,7 @@ pub use groups::{
     FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView,
     GroupRanks, GroupRebalance, GroupRow, GroupSort, GroupState, GroupSummaries, GroupSummary,
     GroupSummaryOrder, GroupSummarySort, GroupsScreenData, GroupsViewParameters, OpenTransaction,
-    RebalanceOutcome, STUCK_AFTER_MS, SharePartitionView, StuckGroup, TransactionRow,
+    RebalanceOutcome, STUCK_AFTER_MS, SharePartitionView, StuckGroup, StuckReason, TransactionRow,
     shorten_member_ids,
 };
 pub use health::{

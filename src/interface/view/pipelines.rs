@@ -197,9 +197,17 @@ pub struct PipelineBottleneck {
     pub offered_per_s: Rate,
 }
 
+impl PipelineBottleneck {
+    /// The rates at which it reads and at which the topic is written, so that they differ.
+    pub fn format_rates(&self, whole: impl Fn(u64) -> String) -> [String; 2] {
+        self.takes_per_s.format_pair(self.offered_per_s, whole)
+    }
+}
+
 impl fmt::Display for PipelineBottleneck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let PipelineBottleneck { application, topic, waits, takes_per_s, offered_per_s, .. } = self;
+        let PipelineBottleneck { application, topic, waits, .. } = self;
+        let [takes_per_s, offered_per_s] = self.format_rates(|whole| whole.to_string());
         write!(
             f,
             "{application} is the bottleneck: it takes {takes_per_s} records/s of {offered_per_s} \

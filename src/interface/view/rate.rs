@@ -69,6 +69,17 @@ impl Rate {
         ((self.as_f64() * steps_per_unit).round() / steps_per_unit).to_string()
     }
 
+    /// Two rates that a sentence compares: as [`Rate::format`] has them, or with as many decimals
+    /// as it takes to tell them apart.
+    pub fn format_pair(self, other: Rate, whole: impl Fn(u64) -> String) -> [String; 2] {
+        let rates = [self, other];
+        let usual = rates.map(|rate| rate.format(&whole));
+        let exact =
+            (1..=3).map(|decimals| rates.map(|rate| format!("{:.decimals$}", rate.as_f64())));
+        let mut forms = [usual.clone()].into_iter().chain(exact);
+        forms.find(|[one, other]| one != other).unwrap_or(usual)
+    }
+
     fn as_f64(self) -> f64 {
         self.thousandths as f64 / 1_000.0
     }
@@ -120,5 +131,23 @@ impl<'de> Deserialize<'de> for Rate {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Rate, D::Error> {
         let per_second = f64::deserialize(deserializer)?;
         Ok(Rate { thousandths: (per_second * 1_000.0).round() as u64 })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pair_of_rates_has_decimals_where_they_matter() {
+        let pair = |one, other| {
+            let [one, other] = [one, other].map(|count| Rate::mean(count, 1_000_000));
+            one.format_pair(other, |whole| whole.to_string()).join(" of ")
+        };
+        assert_eq!(pair(8_000, 20_400), "8 of 20");
+        assert_eq!(pair(1_500, 2_000), "1.5 of 2");
+        assert_eq!(pair(11_600, 12_300), "11.6 of 12.3");
+        assert_eq!(pair(4_960, 5_010), "4.96 of 5.01");
+        assert_eq!(pair(5_000, 5_000), "5 of 5");
     }
 }

@@ -27,7 +27,9 @@ use kafkarium_view::assessment::{
     Finding, FindingGroup, FindingLevel, Problem, assess, describe_root_cause, group_findings,
     root_cause, without_internal_partitions,
 };
-use kafkarium_view::{AttachedClusterDataKind, ClusterView, DiagnosisCause, ExplanationSubject};
+use kafkarium_view::{
+    AttachedClusterDataKind, ClusterView, DiagnosisCause, ExplanationSubject, StuckReason,
+};
 use sentence::{
     HeadlineSeverity, HeadlineSpan, HeadlineTextTone, StatusHeadline, error_span, fit_sentences,
     key_hint_span, new_headline, plain_span, strong_span,
@@ -268,10 +270,12 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
 
         Problem::Diagnosed(one) => diagnosis::diagnosis_headline(shown, one),
         Problem::GroupLag(lagging) => diagnosis::group_lag_headline(lagging),
-        Problem::GroupStuck(stuck) if stuck.is_unassigned => {
-            sentences_headline("UNASSIGNED", shown)
-        }
-        Problem::GroupStuck(stuck) => diagnosis::stuck_group_headline(stuck),
+        Problem::GroupStuck(stuck) => match stuck.reason {
+            StuckReason::NoCommit => diagnosis::stuck_group_headline(stuck),
+            StuckReason::NeverCommitted => sentences_headline("COMMITS NOTHING", shown),
+            StuckReason::Unassigned => sentences_headline("UNASSIGNED", shown),
+            StuckReason::StartsOver { .. } => sentences_headline("STARTS OVER", shown),
+        },
         Problem::NoCoordinator(_) => sentences_headline("NO COORDINATOR", shown),
         Problem::CommitBeyondLogEnd(_) => sentences_headline("OFFSET AHEAD", shown),
         Problem::OpenTransaction(_) => sentences_headline("OPEN TRANSACTION", shown),

@@ -8,7 +8,7 @@ use kafkarium_view::{
     GroupsWithoutCoordinator, HealthSummary, LongTransaction, LongTransactionState, LostRecords,
     OutageSummary, PartitionCount, PartitionHealthCounts, PartitionName, PartitionSeverity,
     QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumRoleView,
-    QuorumView, Rate, StaleLeader, StuckGroup, ThrottledClient, UnhealthyPartition,
+    QuorumView, Rate, StaleLeader, StuckGroup, StuckReason, ThrottledClient, UnhealthyPartition,
     UnreadableRecords, VoterShortage,
 };
 
@@ -339,7 +339,7 @@ fn stuck() -> StuckGroup {
         partitions: 5,
         stalled_ms: 42_100,
         behind: 1_214,
-        is_unassigned: false,
+        reason: StuckReason::NoCommit,
         diagnosis: None,
     }
 }

@@ -6,7 +6,7 @@ use kafkarium_view::assessment::{Finding, Problem, Remedy};
 use kafkarium_view::{
     AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, DiagnosisCause,
     FaultSuspect, GroupRow, GroupState, Measured, PartitionName, PredictedOutcome,
-    ReplicaSyncStatus, ReplicaView, SceneRecordState, StuckGroup, TimelineEventKind,
+    ReplicaSyncStatus, ReplicaView, SceneRecordState, StuckGroup, StuckReason, TimelineEventKind,
 };
 
 const fn bug(
@@ -100,7 +100,7 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
     bug("a stuck group that commits", "group_stuck", |output| {
         let partition = PartitionName::new("orders", 0);
         let stuck = StuckGroup {
-            is_unassigned: false,
+            reason: StuckReason::NoCommit,
             name: "billing".into(),
             partition,
             partitions: 1,

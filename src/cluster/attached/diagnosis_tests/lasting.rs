@@ -123,7 +123,7 @@ const STORIES: &[Story] = &[
 ];
 
 /// Executes commands, with the words that stand for longer ones. `RUN` lets three seconds pass.
-fn execute(simulation: &mut ObservedSimulation, lines: &str) {
+pub(super) fn execute(simulation: &mut ObservedSimulation, lines: &str) {
     for line in lines.lines().map(str::trim) {
         match line {
             "RUN" => simulation.run_for(3_000),
@@ -133,7 +133,7 @@ fn execute(simulation: &mut ObservedSimulation, lines: &str) {
     }
 }
 
-fn cluster_after(setup: &str) -> ObservedSimulation {
+pub(super) fn cluster_after(setup: &str) -> ObservedSimulation {
     let counts = NodeCounts { brokers: 3, dedicated_controllers: 0 };
     let run =
         SimRun::interactive_with_config(7, counts, Timing::Lab, &Racks::default(), |cluster| {
@@ -148,7 +148,7 @@ fn cluster_after(setup: &str) -> ObservedSimulation {
 }
 
 /// The findings of the cluster's own console and of the attached one, without missing evidence.
-fn findings(simulation: &mut ObservedSimulation) -> [Vec<Finding>; 2] {
+pub(super) fn findings(simulation: &mut ObservedSimulation) -> [Vec<Finding>; 2] {
     let hosted = simulation.timeline.diagnosis_report().expect("it has an observer").findings;
     [hosted, assess(&simulation.attached_view())].map(|mut findings| {
         findings.retain(|finding| finding.level() != FindingLevel::Unknown);
@@ -156,7 +156,7 @@ fn findings(simulation: &mut ObservedSimulation) -> [Vec<Finding>; 2] {
     })
 }
 
-fn describe(findings: &[Finding]) -> String {
+pub(super) fn describe(findings: &[Finding]) -> String {
     let describe = |one: &Finding| format!("{}: {}\n", one.kind(), one.sentences().join(" "));
     findings.iter().map(describe).collect()
 }

@@ -4,6 +4,7 @@
 
 mod consoles;
 mod findings;
+mod groups;
 mod lasting;
 mod silence;
 

@@ -365,6 +365,9 @@ impl PolledClusterState {
             }
             if matches!(kind, DescribedGroupType::Share | DescribedGroupType::Streams) {
                 group.snapshot.protocol_type = Some(Arc::from(listed.group_type.as_str()));
+            } else if !listed.protocol_type.is_empty() {
+                // It shows that an empty group has had members, also without a description.
+                group.snapshot.protocol_type = Some(Arc::from(listed.protocol_type.as_str()));
             }
             reported.insert(name, group);
         }

@@ -17,6 +17,7 @@ use super::client_traffic::{
 };
 use super::names::{self, DetectedApplication};
 use crate::client_counters::TopicTrafficDirection;
+use crate::observation::groups::LagRates;
 use kafkarium_base::groups::lag;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::snapshot::GroupSnapshot;
@@ -30,13 +31,9 @@ use kafkarium_view::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A bottleneck has at least this many records waiting.
-const BOTTLENECK_LAG_MIN: u64 = 100;
-/// ... and more than are written in this time, in milliseconds: a batch may be in flight, and
-/// offsets are committed only every few seconds.
-const BOTTLENECK_LAG_MS: u64 = 6_000;
-/// A bottleneck reads less than this part of what is written, in percent.
-const BOTTLENECK_RATE_PERCENT: u64 = 90;
+/// The age of a lag counts from this many milliseconds on: offsets are committed only every few
+/// seconds.
+const LAG_AGE_MIN_MS: u64 = 6_000;
 
 /// The lag of a group in a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -47,6 +44,8 @@ pub struct GroupTopicLag {
     pub commits_per_s: Option<Rate>,
     /// The age of the oldest record that it has not committed, in milliseconds, if that is known.
     pub behind_ms: Option<u64>,
+    /// The rates at which it takes records and at which they are written, if its lag grows.
+    pub growth: Option<LagRates>,
 }
 
 /// A group, with the data that pipelines need.
@@ -591,7 +590,8 @@ impl<'a> PipelineGraphBuilder<'a> {
 
         let topics = collect_topics(&applications, input);
         mark_own_topics(&mut applications, &self.connect_topics);
-        PipelineGraph { bottleneck: find_bottleneck(&applications, &topics), applications, topics }
+        let bottleneck = find_bottleneck(&applications, input.groups);
+        PipelineGraph { bottleneck, applications, topics }
     }
 }
 
@@ -709,7 +709,7 @@ impl<'a> PipelineApplicationBuilder<'a> {
                 of_topic.filter_map(|(_, stream)| stream.last_transfer_before(u64::MAX)).max();
             // Clients fetch ahead, so records of a group that lags are much older when it processes
             // them.
-            let behind_ms = edge.age_ms.filter(|behind_ms| *behind_ms >= BOTTLENECK_LAG_MS);
+            let behind_ms = edge.age_ms.filter(|behind_ms| *behind_ms >= LAG_AGE_MIN_MS);
             let fetched_ms = last.and_then(|(at_ms, timestamp_ms)| {
                 age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)
             });
@@ -788,34 +788,29 @@ fn age_from_timestamp_ms(now: ClusterTime, at_ms: u64, timestamp_ms: i64) -> Opt
     u64::try_from(wall_ms - timestamp_ms).ok()
 }
 
-/// The application with the longest delay that reads fewer records than are written.
+/// The application with the longest delay among those with a group whose lag grows.
 fn find_bottleneck(
     applications: &[PipelineApplication],
-    topics: &[PipelineTopic],
+    groups: &[PipelineConsumerGroup],
 ) -> Option<PipelineBottleneck> {
-    let candidates =
-        applications.iter().flat_map(|one| one.reads.iter().map(move |edge| (one, edge)));
-    let found = candidates.filter_map(|(one, edge)| {
-        let offered_per_s = topics.iter().find(|topic| topic.name == edge.topic)?.records_per_s;
-        // Clients fetch ahead, so the committed offsets show better what is processed.
-        let waits = edge.waits.lower_bound()?;
-        let takes_per_s = edge.commits_per_s.or(edge.records_per_s)?;
-        let behind_ms = offered_per_s.duration_ms(waits)?;
-        let is_slow = takes_per_s < offered_per_s.scaled(BOTTLENECK_RATE_PERCENT, 100);
-
-        let candidate = PipelineBottleneck {
-            application: Arc::clone(&one.name),
-            topic: Arc::clone(&edge.topic),
-            waits,
-            behind_ms: edge
-                .age_ms
-                .filter(|age_ms| *age_ms >= BOTTLENECK_LAG_MS)
-                .unwrap_or(behind_ms),
-            takes_per_s,
-            offered_per_s,
-        };
-        (is_slow && waits >= BOTTLENECK_LAG_MIN && behind_ms >= BOTTLENECK_LAG_MS)
-            .then_some((behind_ms, candidate))
+    let lags = groups.iter().flat_map(|group| {
+        group.waiting.iter().map(move |(topic, waiting)| (&group.name, topic, waiting))
     });
-    found.max_by_key(|(behind_ms, _)| *behind_ms).map(|(_, candidate)| candidate)
+    let candidates = lags.filter_map(|(group, topic, waiting)| {
+        let LagRates { taken, written } = waiting.growth?;
+        let application = applications.iter().find(|one| one.groups.contains(group))?;
+        let edge = application.reads.iter().find(|edge| edge.topic == *topic)?;
+        let waits = waiting.records.lower_bound()?;
+        let age_ms = edge.age_ms.filter(|age_ms| *age_ms >= LAG_AGE_MIN_MS);
+
+        Some(PipelineBottleneck {
+            application: Arc::clone(&application.name),
+            topic: Arc::clone(topic),
+            waits,
+            behind_ms: age_ms.or(written.duration_ms(waits))?,
+            takes_per_s: taken,
+            offered_per_s: written,
+        })
+    });
+    candidates.max_by_key(|candidate| candidate.behind_ms)
 }

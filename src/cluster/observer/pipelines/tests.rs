@@ -556,26 +556,27 @@ fn unnamed_clients_are_not_distinguished_by_numbers() {
 }
 
 #[test]
-fn the_application_that_reads_less_than_is_written_is_the_bottleneck() {
+fn the_application_whose_lag_grows_is_the_bottleneck() {
     let clients = [
         FakeClient { id: "shop", writes: &[("orders", 600)], ..FakeClient::default() },
         FakeClient { id: "slow", reads: &[("orders", 400)], ..FakeClient::default() },
         FakeClient { id: "quick", reads: &[("orders", 600)], ..FakeClient::default() },
     ];
-    let groups = [
+    let mut groups = [
         group("slow", &["slow"], &[("orders", 12_000)]),
         group("quick", &["quick"], &[("orders", 3_000)]),
     ];
+    assert_eq!(graph_of(&clients, &groups).bottleneck, None, "rates alone can mislead");
+
+    let [taken, written] = [400, 600].map(kafkarium_view::Rate::per_second);
+    let waiting = groups[0].waiting.get_mut("orders").expect("it has a lag");
+    waiting.growth = Some(crate::observation::groups::LagRates { taken, written });
     let slow = graph_of(&clients, &groups).bottleneck.expect("one is slow");
     assert_eq!(
         (&*slow.application, &*slow.topic, slow.waits, slow.behind_ms),
         ("slow", "orders", 12_000, 20_000)
     );
-    let groups = [
-        group("slow", &["slow"], &[("orders", 2_000)]),
-        group("quick", &["quick"], &[("orders", 3_000)]),
-    ];
-    assert_eq!(graph_of(&clients, &groups).bottleneck, None, "that is written in a few seconds");
+    assert_eq!((slow.takes_per_s, slow.offered_per_s), (taken, written));
 }
 
 #[test]

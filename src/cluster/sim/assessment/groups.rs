@@ -11,6 +11,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
     ClusterProblemDiagnosis, CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail,
     GroupLagDiagnosis, GroupRow, GroupState, Measured, PartitionName, STUCK_AFTER_MS, StuckGroup,
+    StuckReason,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -550,7 +551,7 @@ impl Judge<'_> {
         let is_read = self.lately().any(|truth| {
             truth.group_is(&stuck.name, |group| {
                 group.subscribed.contains(&id)
-                    && !(stuck.is_unassigned && group.assigned.contains(&id))
+                    && !(stuck.reason == StuckReason::Unassigned && group.assigned.contains(&id))
             })
         });
 

@@ -221,11 +221,7 @@ fn bottleneck(view: &ClusterView) -> Option<Finding> {
     let pipelines = view.pipelines_for_findings()?;
     let bottleneck = pipelines.bottleneck.clone()?;
     let groups = pipelines.application(&bottleneck.application)?.groups.clone();
-
-    // Rates over a few seconds can mislead. The trend of a lag also allows for the group's commit
-    // interval.
-    let is_certain = view.health.lagging.iter().any(|lagging| groups.contains(&lagging.group));
-    Some(Finding { is_certain, ..Problem::Bottleneck { bottleneck, groups }.into() })
+    Some(Problem::Bottleneck { bottleneck, groups }.into())
 }
 
 fn find_diagnosis(

@@ -6,7 +6,7 @@ use super::{Finding, Problem, Remedy};
 use crate::{
     AttachedClusterDataKind, BrokerId, BrokerState, CommitBeyondLogEnd, DiagnosisCause, NodeName,
     PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup,
-    UncleanElection, UnhealthyPartition, VoterShortage,
+    StuckReason, UncleanElection, UnhealthyPartition, VoterShortage,
 };
 use crate::{BlockedMove, LongTransaction, LongTransactionState, MoveObstacle};
 use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
@@ -85,10 +85,34 @@ impl StuckGroup {
         let StuckGroup { name, partition, .. } = self;
         let count = PartitionCount { user: self.partitions as u32, internal: 0 };
         let place = format_partitions(partition, count);
-        if self.is_unassigned {
-            return format!("No member of {name} reads {place}.");
+        match self.reason {
+            StuckReason::NoCommit => {
+                let time = format_seconds(self.stalled_ms);
+                format!("{name} has committed nothing in {place} for {time}.")
+            }
+            StuckReason::NeverCommitted => format!("{name} has never committed an offset."),
+            StuckReason::Unassigned => format!("No member of {name} reads {place}."),
+            StuckReason::StartsOver { .. } => format!("{name} keeps starting over in {place}."),
         }
-        format!("{name} has committed nothing in {place} for {}.", format_seconds(self.stalled_ms))
+    }
+
+    /// What follows the symptom if it has no diagnosis.
+    pub fn reasons(&self) -> Vec<String> {
+        let behind = format_records(self.behind, "record");
+        match self.reason {
+            StuckReason::NoCommit => Vec::new(),
+            StuckReason::NeverCommitted => vec!["It may keep its offsets elsewhere.".to_owned()],
+            StuckReason::Unassigned => {
+                let unread = (self.behind > 0).then(|| format!("That leaves {behind} unread."));
+                unread.into_iter().chain([StuckGroup::UNASSIGNED_CAUSE.to_owned()]).collect()
+            }
+            StuckReason::StartsOver { period_ms } => {
+                let period = format_seconds(period_ms.max(1_000));
+                vec![format!(
+                    "Its committed offset has moved back twice in {period}, and its lag is {behind}."
+                )]
+            }
+        }
     }
 }
 
@@ -320,11 +344,7 @@ impl Finding {
                 }
             },
             Problem::Bottleneck { bottleneck, .. } => {
-                format!(
-                    "{} {} the bottleneck.",
-                    bottleneck.application,
-                    if self.is_certain { "is" } else { "seems to be" }
-                )
+                format!("{} is the bottleneck.", bottleneck.application)
             }
 
             Problem::NoSpareVoter(VoterShortage { voters, missing }) => {
@@ -399,15 +419,7 @@ impl Finding {
                                               acknowledged with acks=1."
                 .to_owned(),
 
-            Problem::GroupStuck(stuck) if stuck.is_unassigned => {
-                let unread = (stuck.behind > 0).then(|| {
-                    format!("That leaves {} unread.", format_records(stuck.behind, "record"))
-                });
-                return unread
-                    .into_iter()
-                    .chain([StuckGroup::UNASSIGNED_CAUSE.to_owned()])
-                    .collect();
-            }
+            Problem::GroupStuck(stuck) => return stuck.reasons(),
             Problem::NoCoordinator(_) => "Members cannot join or commit.".to_owned(),
             Problem::Reassigning {
                 blocked: Some(BlockedMove { name, broker, obstacle }), ..
@@ -448,10 +460,10 @@ impl Finding {
                     format_duration(throttled.throttle_ms)
                 )
             }
-            Problem::Bottleneck {
-                bottleneck: PipelineBottleneck { topic, waits, takes_per_s, offered_per_s, .. },
-                ..
-            } => {
+            Problem::Bottleneck { bottleneck, .. } => {
+                let PipelineBottleneck { topic, waits, .. } = bottleneck;
+                let [takes_per_s, offered_per_s] =
+                    bottleneck.format_rates(|whole| whole.to_string());
                 return vec![
                     format!(
                         "It takes {takes_per_s} of the {offered_per_s} records/s that {topic} \

@@ -437,6 +437,7 @@ fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
         (_, GroupState::NoCoordinator) => ("no coordinator", ColorRole::Dead),
         (GroupLagTrend::Grows, _) => ("grows", ColorRole::Lag),
         (GroupLagTrend::Stuck, _) => ("no commits", ColorRole::Lag),
+        (GroupLagTrend::StartsOver, _) => ("starts over", ColorRole::Lag),
         (GroupLagTrend::NoMember, _) => ("no member", ColorRole::Lag),
         (GroupLagTrend::Idle, _) => ("idle", ColorRole::Dim),
         (

@@ -88,11 +88,8 @@ pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineN
 
             match (bottleneck, application.members) {
                 (Some(bottleneck), _) => {
-                    format!(
-                        "{}/s of {}",
-                        bottleneck.takes_per_s.format(format_lag),
-                        bottleneck.offered_per_s.format(format_lag)
-                    )
+                    let [takes, offered] = bottleneck.format_rates(format_lag);
+                    format!("{takes}/s of {offered}")
                 }
                 (None, 0) => application
                     .processes

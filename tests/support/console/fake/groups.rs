@@ -19,6 +19,7 @@ fn partition(
     let lag = u64::try_from(end - committed).unwrap_or(0);
     GroupPartitionView {
         stalled_ms: 0,
+        stuck_reason: None,
         name: PartitionName::new(topic, number),
         committed: Some(committed),
         end: Measured::Current(end.unsigned_abs()),

@@ -252,6 +252,7 @@ fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
         follower: None,
         age_ms: Measured::Unknown,
         stalled_ms: 0,
+        stuck_reason: None,
         lag_history: Vec::new(),
     }
 }

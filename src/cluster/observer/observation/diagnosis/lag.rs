@@ -1,11 +1,12 @@
 //! Diagnoses why a group falls behind, or makes no progress.
 //!
 //! Invariants: the consumer's own work is invisible, so it is the cause only if no other one fits.
-//! All numbers come from the group's lag history, as do those of the Groups and Pipelines screens.
+//! The rates of a slow reader come from the marks that have decided that its lag grows.
 
 use super::super::coordinators::format_member_count;
 use super::super::groups::{
-    COMMIT_DELAY_MS, MARKERS_MAX, PartitionLagTrend, REBALANCES_MIN, REBALANCES_WINDOW_MS,
+    COMMIT_DELAY_MS, Growth, LagRates, MARKERS_MAX, PartitionLagTrend, REBALANCES_MIN,
+    REBALANCES_WINDOW_MS,
 };
 use super::Diagnoser;
 use super::certain_diagnosis;
@@ -13,8 +14,8 @@ use kafkarium_base::format::{format_duration, format_thousands, inflect};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail,
-    GroupLagDiagnosis, GroupLagTrend, GroupPartitionView, GroupState, GroupSummaries,
-    GroupSummaryOrder, GroupsScreenData, Measured, PartitionName, STUCK_AFTER_MS, StuckGroup,
+    GroupLagDiagnosis, GroupLagTrend, GroupMember, GroupPartitionView, GroupState, GroupSummaries,
+    GroupSummaryOrder, GroupsScreenData, Measured, PartitionName, Rate, StuckGroup, StuckReason,
     shorten_member_ids,
 };
 use std::collections::BTreeSet;
@@ -27,6 +28,8 @@ const CANDIDATES_MAX: usize = 8;
 
 /// A hot partition gets this many times the records of the average other one.
 const HOT_FACTOR: u64 = 3;
+/// A sentence names at most this many members.
+const NAMED_MEMBERS_MAX: usize = 3;
 
 /// The cause of a lag.
 struct LagCause {
@@ -55,6 +58,8 @@ struct LaggingGroup {
     behind_count: usize,
     /// The names of those, and of the stalled partitions without a commit, which have no trend.
     behind: Vec<PartitionName>,
+    /// It is empty, and does not commit without members either.
+    has_no_consumer: bool,
 }
 
 impl LaggingGroup {
@@ -64,6 +69,36 @@ impl LaggingGroup {
 
     fn partitions_falling_behind(&self) -> &[PartitionLagTrend] {
         &self.partitions[..self.behind_count]
+    }
+
+    /// The member that reads a partition alone.
+    fn owner(&self, name: &PartitionName) -> Option<&GroupMember> {
+        if self.detail.is_share_group() && self.detail.members.len() > 1 {
+            return None;
+        }
+        self.detail.members.get(self.partition(name)?.owner?)
+    }
+
+    /// The subject of a sentence about a member, or else about the whole group.
+    fn subject(&self, member: Option<&GroupMember>) -> String {
+        member.map_or_else(
+            || "It".to_owned(),
+            |member| format!("Its member {}", self.detail.member_name(member)),
+        )
+    }
+
+    /// The reader of the partition that is furthest behind, with all its partitions.
+    fn worst_reader(&self) -> (Option<&GroupMember>, Vec<&PartitionLagTrend>) {
+        let member = self.partitions.first().and_then(|worst| self.owner(&worst.name));
+        let id_of = |member: Option<&GroupMember>| member.map(|member| Arc::clone(&member.id));
+        let is_read = |trend: &&PartitionLagTrend| id_of(self.owner(&trend.name)) == id_of(member);
+        (member, self.partitions.iter().filter(is_read).collect())
+    }
+
+    /// The rates of that reader, if its marks show that it takes less than is written.
+    fn slow_rates(&self) -> Option<LagRates> {
+        let rates: LagRates = self.worst_reader().1.iter().filter_map(|trend| trend.rates).sum();
+        (rates.taken < rates.written).then_some(rates)
     }
 
     /// The clients that read the partitions that fall behind, or the group if they are not known.
@@ -146,12 +181,12 @@ impl Diagnoser<'_> {
         stuck
     }
 
-    /// Why a group commits nothing; `None` for partitions without a member.
+    /// Why a group commits nothing; `None` if its symptom says all that is known.
     pub(in crate::observation) fn diagnose_stuck_group(
         &self,
         stuck: &StuckGroup,
     ) -> Option<ClusterProblemDiagnosis> {
-        if stuck.is_unassigned {
+        if stuck.reason != StuckReason::NoCommit {
             return None;
         }
         let group = self.lagging_group(&stuck.name, |_, partition| partition.stalled_ms > 0)?;
@@ -245,7 +280,9 @@ impl Diagnoser<'_> {
             return None;
         }
 
-        let group = self.lagging_group(name, |trend, _| trend.is_behind())?;
+        let group = self.lagging_group(name, |trend, partition| {
+            partition.stalled_ms > 0 || (trend.growth.is_some() && trend.is_behind())
+        })?;
         let lag: u64 = group.partitions.iter().map(|trend| trend.lag).sum();
         let age_ms = self.groups.oldest_record_age(name, self.time.at_ms);
         let age_ms = if age_ms.value() >= Some(1_000) { age_ms } else { Measured::Unknown };
@@ -306,7 +343,9 @@ impl Diagnoser<'_> {
         };
 
         let mut partitions = self.groups.lag_trends(name);
-        partitions.sort_by_cached_key(|trend| (!is_behind(trend), std::cmp::Reverse(trend.lag)));
+        partitions.sort_by_cached_key(|trend| {
+            (!is_behind(trend), trend.growth.is_none(), std::cmp::Reverse(trend.lag))
+        });
         let uncommitted = Vec::from_iter(
             detail.partitions.iter().filter(|one| one.stalled_ms > 0 && one.committed.is_none()),
         );
@@ -316,7 +355,8 @@ impl Diagnoser<'_> {
         let behind_count = behind_count.max(1).min(partitions.len());
         let with_trend = partitions[..behind_count].iter().map(|trend| &trend.name);
         let behind = with_trend.chain(uncommitted.iter().map(|one| &one.name)).cloned().collect();
-        Some(LaggingGroup { detail, partitions, behind_count, behind })
+        let has_no_consumer = self.groups.has_no_consumer(name, self.time.at_ms);
+        Some(LaggingGroup { detail, partitions, behind_count, behind, has_no_consumer })
     }
 
     fn diagnose_deleted_records(
@@ -340,7 +380,9 @@ impl Diagnoser<'_> {
 
     fn diagnose_growing_lag(&self, group: &LaggingGroup) -> ClusterProblemDiagnosis {
         self.diagnose_consumers(group, || {
-            hot_partition_cause(group).unwrap_or_else(|| slow_consumer_cause(group))
+            stuck_consumer_cause(group)
+                .or_else(|| hot_partition_cause(group))
+                .unwrap_or_else(|| slow_consumer_cause(group))
         })
     }
 
@@ -372,6 +414,9 @@ impl Diagnoser<'_> {
         diagnosis.suspects.extend(alternatives);
 
         diagnosis.details.extend(self.follower_read(group));
+        if cause == DiagnosisCause::SlowConsumer {
+            diagnosis.details.extend(other_slow_members(group));
+        }
         diagnosis.details.extend(advice(group, cause));
         if cause == DiagnosisCause::StuckConsumer
             && group.behind_count == group.partitions.len()
@@ -529,6 +574,10 @@ impl Diagnoser<'_> {
             }
             _ => return None,
         };
+        let summary = match describe_awaited_members(detail) {
+            Some(awaited) => format!("{summary} {awaited}"),
+            None => summary,
+        };
         Some(LagCause::new(DiagnosisCause::Rebalances, group.group_suspect(), summary))
     }
 
@@ -574,20 +623,23 @@ impl Diagnoser<'_> {
     }
 
     /// The transaction that begins at a group's position: its id if that is known, and its age in
-    /// milliseconds. An attached cluster does not report that offset: there the group's oldest
-    /// record must not be younger than the transaction.
+    /// milliseconds. An attached cluster does not report whose transaction begins at an offset:
+    /// there the group's oldest record must not be younger than the transaction.
     fn transaction_before(
         &self,
         group: &LaggingGroup,
         trend: &PartitionLagTrend,
     ) -> Option<(Option<Arc<str>>, Measured)> {
         let name = &trend.name;
-        if self.is_attached {
-            let (id, open_ms) =
-                self.coordinated.oldest_transaction_in(self.liveness, name, self.time.wall_ms)?;
+        if self.is_attached
+            && let Some((id, open_ms)) =
+                self.coordinated.oldest_transaction_in(self.liveness, name, self.time.wall_ms)
+        {
             let age_ms = group.partition(name).and_then(|partition| partition.age_ms.current());
             let fits = age_ms.is_none_or(|age_ms| age_ms + COMMIT_DELAY_MS >= open_ms);
-            return (fits && !trend.is_advancing).then_some((Some(id), Measured::Current(open_ms)));
+            if trend.growth == Some(Growth::Blocked) || (fits && !trend.is_advancing) {
+                return Some((Some(id), Measured::Current(open_ms)));
+            }
         }
 
         let partition = self.partitions.by_name(&name.topic, name.partition)?;
@@ -640,11 +692,32 @@ impl Diagnoser<'_> {
     }
 }
 
+/// The members for which a rebalance waits, in a sentence; `None` if none is known.
+pub(in crate::observation) fn describe_awaited_members(group: &GroupDetail) -> Option<String> {
+    let awaited = group.awaited_members();
+    let named = awaited.iter().take(NAMED_MEMBERS_MAX);
+    let mut names = Vec::from_iter(named.map(|member| group.member_name(member)));
+    if awaited.len() > NAMED_MEMBERS_MAX {
+        names.push(format!("{} more", awaited.len() - NAMED_MEMBERS_MAX));
+    }
+
+    let step = match group.state {
+        GroupState::Preparing => "joined again",
+        _ => "taken the new assignment",
+    };
+    Some(match names.split_last()? {
+        (only, []) => format!("It waits for {only}, which has not {step}."),
+        (last, others) => {
+            format!("It waits for {} and {last}, which have not {step}.", others.join(", "))
+        }
+    })
+}
+
 /// Consumers that assign partitions to themselves commit without being members.
 fn no_member_cause(group: &LaggingGroup) -> Option<LagCause> {
-    let is_idle = group.partitions.iter().all(|trend| !trend.is_advancing);
+    let has_stopped = group.partitions.iter().any(|trend| trend.growth == Some(Growth::Stuck));
     let has_none =
-        group.detail.state == GroupState::Empty && (is_idle || !group.detail.rebalances.is_empty());
+        group.has_no_consumer || (group.detail.state == GroupState::Empty && has_stopped);
     has_none.then(|| {
         LagCause::new(
             DiagnosisCause::NoMember,
@@ -662,8 +735,9 @@ fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
     let lag: u64 = others.iter().map(|other| other.lag).sum();
     let average = written.checked_div(others.len() as u64)?;
 
-    let rate = format_number(hot.written_per_min / 60);
-    let usual = format_number(average / 60);
+    let per_second = |per_minute| Rate::mean(per_minute, 60_000);
+    let [rate, usual] =
+        per_second(hot.written_per_min).format_pair(per_second(average), format_number);
     let summary = format!("{} is hot: it gets {rate} records/s, the others {usual}.", hot.name);
     let is_hot = hot.written_per_min > average * HOT_FACTOR && hot.lag > lag * HOT_FACTOR;
     is_hot.then(|| {
@@ -675,51 +749,67 @@ fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
     })
 }
 
-/// The cause that remains if no other applies: members that commit nothing, or less than is
-/// written.
+/// A reader that commits nothing, in one partition or in all.
+fn stuck_consumer_cause(group: &LaggingGroup) -> Option<LagCause> {
+    let stalled = group.detail.partitions.iter().filter(|one| one.stalled_ms > 0);
+    let (subject, place, waited_ms) = match stalled.rev().max_by_key(|one| one.stalled_ms) {
+        Some(worst) => {
+            // Its reader may commit in other partitions, and so may the rest of the group.
+            let member = group.owner(&worst.name);
+            let mut read = group
+                .partitions
+                .iter()
+                .filter(|trend| member.is_none_or(|member| member.owns.contains(&trend.name)));
+            let is_silent = read.any(|trend| trend.unread_ms >= worst.stalled_ms);
+            let is_whole = is_silent && (member.is_some() || group.detail.is_share_group());
+            let place = if is_whole { String::new() } else { format!(" in {}", worst.name) };
+            (group.subject(member), place, worst.stalled_ms)
+        }
+        // Its present members have not been there for all of that time.
+        None => {
+            let unread = group.partitions.iter().filter(|one| one.growth == Some(Growth::Stuck));
+            let worst = unread.max_by_key(|trend| trend.unread_ms)?;
+            (group.subject(None), format!(" in {}", worst.name), worst.unread_ms)
+        }
+    };
+
+    let waited = format_duration(waited_ms / 1_000 * 1_000);
+    let summary = format!("{subject} has committed nothing{place} for {waited} or more.");
+    let suspects = group.suspect_consumers();
+    Some(LagCause { cause: DiagnosisCause::StuckConsumer, suspects, summary })
+}
+
+/// The cause that remains if no other applies: a reader that commits less than is written.
 fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
-    let readers = group.suspect_consumers();
-    let subject = match &readers[..] {
-        [FaultSuspect::Client { client }] => format!("Its member {client}"),
-        _ => "It".to_owned(),
+    let subject = group.subject(group.worst_reader().0);
+    let summary = match group.slow_rates() {
+        Some(LagRates { taken, written }) => {
+            let [taken, written] = taken.format_pair(written, format_number);
+            format!("{subject} takes {taken} records/s of {written}.")
+        }
+        // It was stuck, or has just got its partitions.
+        None => format!("{subject} has not caught up yet."),
     };
+    LagCause { cause: DiagnosisCause::SlowConsumer, suspects: group.suspect_consumers(), summary }
+}
 
-    // The rates are those of all partitions that the slow members read, or of all if the members
-    // are not known.
-    let is_reader = |owns: &[_]| {
-        group.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name))
-    };
-    let members: Vec<_> =
-        group.detail.members.iter().filter(|member| is_reader(&member.owns)).collect();
-    let is_read = |trend: &&PartitionLagTrend| {
-        members.is_empty() || members.iter().any(|one| one.owns.contains(&trend.name))
-    };
-    let read = || group.partitions.iter().filter(is_read);
-
-    if let stuck @ [worst, ..] = group.partitions_falling_behind()
-        && stuck.iter().all(|trend| !trend.is_advancing)
-        && worst.waited_ms >= STUCK_AFTER_MS
-    {
-        let place = if read().any(|trend| trend.is_advancing) {
-            format!(" in {}", worst.name)
-        } else {
-            String::new()
-        };
-        let waited = format_duration(worst.waited_ms / 1_000 * 1_000);
-        let summary = format!("{subject} has committed nothing{place} for {waited} or more.");
-        return LagCause { cause: DiagnosisCause::StuckConsumer, suspects: readers, summary };
+/// How many members fall behind besides the worst one, in a sentence.
+fn other_slow_members(group: &LaggingGroup) -> Option<String> {
+    let growing = group.partitions.iter().filter(|trend| trend.growth.is_some());
+    let members = BTreeSet::from_iter(growing.filter_map(|one| Some(&group.owner(&one.name)?.id)));
+    match members.len() {
+        0 | 1 => None,
+        2 => Some("1 other member falls behind too.".to_owned()),
+        count => Some(format!("{} other members fall behind too.", count - 1)),
     }
-
-    let committed = format_number(read().map(|trend| trend.committed_per_min).sum::<u64>() / 60);
-    let written = format_number(read().map(|trend| trend.written_per_min).sum::<u64>() / 60);
-    let summary = format!("{subject} takes {committed} records/s of {written}.");
-    LagCause { cause: DiagnosisCause::SlowConsumer, suspects: readers, summary }
 }
 
 /// What helps, or a further observation.
 fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
     let members = group.detail.members.len();
-    let partitions = group.partitions.len();
+    let partitions = group.detail.partitions.iter().filter(|one| one.owner.is_some()).count();
+    let takes_records = || group.slow_rates().is_some_and(|rates| !rates.taken.is_zero());
+    let reads_several = || group.worst_reader().0.is_some_and(|member| member.owns.len() > 1);
 
     Some(match cause {
         DiagnosisCause::Rebalances | DiagnosisCause::NoMember => {
@@ -740,10 +830,11 @@ fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
         DiagnosisCause::HotPartition => {
             "More members do not help: one reads a partition. Other keys do.".to_owned()
         }
+        DiagnosisCause::SlowConsumer if !takes_records() => return None,
         DiagnosisCause::SlowConsumer if group.detail.is_share_group() => {
             "More members can share the work.".to_owned()
         }
-        DiagnosisCause::SlowConsumer if (1..partitions).contains(&members) => {
+        DiagnosisCause::SlowConsumer if members < partitions && reads_several() => {
             format!(
                 "It has {} for {partitions} partitions: more can share the work.",
                 format_member_count(members)

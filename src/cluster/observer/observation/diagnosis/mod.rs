@@ -15,6 +15,8 @@ mod lag;
 mod measurements;
 mod symptoms;
 
+pub(super) use lag::describe_awaited_members;
+
 use super::Observer;
 use crate::client_errors::ClientErrorLog;
 use crate::observation::ObservedClusterInfo;

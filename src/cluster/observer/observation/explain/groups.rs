@@ -7,11 +7,12 @@ use super::super::partition::ObservedPartition;
 use super::diagnosis::cause_step;
 use super::pipelines::PAUSE_MS;
 use super::{Explainer, expected_step, explanation_of, observed_step};
+use crate::observation::diagnosis::describe_awaited_members;
 use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, GroupDetail,
-    GroupMember, GroupState, StuckGroup, TimelineEventKind,
+    GroupMember, GroupState, StuckGroup, StuckReason, TimelineEventKind,
 };
 use std::collections::BTreeMap;
 
@@ -76,6 +77,10 @@ impl Explainer<'_> {
         };
 
         let mut explanation = self.build_explanation(question, from, None);
+        let awaited = describe_awaited_members(group);
+        explanation.steps.extend(
+            awaited.map(|text| self.present_step(TimelineEventKind::GroupRebalances, text)),
+        );
         explanation.steps.extend(self.slow_poll_step(group));
         explanation.steps.extend(self.throttled_member_step(group));
 
@@ -160,7 +165,12 @@ impl Explainer<'_> {
         let mut explanation =
             explanation_of(format!("Why does {name} commit nothing in {partition}?"), Vec::new());
 
-        if stuck.is_unassigned {
+        if matches!(stuck.reason, StuckReason::NeverCommitted | StuckReason::StartsOver { .. }) {
+            let sentences = [stuck.symptom()].into_iter().chain(stuck.reasons());
+            let steps = sentences.map(|text| self.present_step(TimelineEventKind::Mark, text));
+            return explanation_of(format!("Why does the lag of {name} stay?"), steps.collect());
+        }
+        if stuck.reason == StuckReason::Unassigned {
             let since_ms = self.time.at_ms.saturating_sub(*stalled_ms);
             let text =
                 format!("{partition} has records and no member. {}", StuckGroup::UNASSIGNED_CAUSE);

@@ -60,17 +60,16 @@ impl Explainer<'_> {
         );
         steps.extend(long_pause);
 
-        if let Some(PipelineBottleneck { takes_per_s, offered_per_s, waits, .. }) = bottleneck {
-            if !is_explained {
+        if let Some(bottleneck) = bottleneck {
+            if !is_explained && !bottleneck.takes_per_s.is_zero() {
                 let text =
                     "Its consumers poll regularly: processing is slower than records arrive.";
                 steps.push(self.present_step(TimelineEventKind::GroupStable, text));
             }
-            let takes = takes_per_s.format(format_number);
-            let offered = offered_per_s.format(format_number);
+            let [takes, offered] = bottleneck.format_rates(format_number);
             let text = format!(
                 "It takes {takes} records/s of {offered}, and {} wait.",
-                format_number(*waits)
+                format_number(bottleneck.waits)
             );
             steps.push(self.present_step(TimelineEventKind::HighWatermarkStalled, text));
         } else if application.throttle_ms == 0 {
@@ -115,7 +114,7 @@ impl Explainer<'_> {
         Some(self.present_step(TimelineEventKind::GroupRebalances, text))
     }
 
-    /// That it has fewer members than partitions.
+    /// That it has fewer members than partitions, if these take any records.
     fn member_shortage_step(
         &self,
         application: &PipelineApplication,
@@ -123,6 +122,7 @@ impl Explainer<'_> {
     ) -> Option<CausalExplanationStep> {
         let partitions = self.image.topic_by_name(&bottleneck.topic)?.partitions.len();
         let subject = match application.members {
+            _ if bottleneck.takes_per_s.is_zero() => return None,
             members if members == 0 || members >= partitions => return None,
             1 => "One member reads".to_owned(),
             members => format!("{members} members read"),

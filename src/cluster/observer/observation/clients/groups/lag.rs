@@ -1,20 +1,18 @@
-//! The lag of a group over time: its history in each partition, and whether it grows.
+//! The lag of a group over time: its history in each partition, its age and its rates.
 //!
-//! Invariant: every lag in time and every commit rate on any screen comes from these histories.
+//! Invariant: every lag in time on any screen comes from these histories.
 //!
-//! Not here: whether commits have stopped (`progress`).
+//! Not here: whether the lag grows, or commits have stopped (`verdict`).
 
 use super::arrivals::{Arrival, Arrivals};
-use super::commits::{CommitHistory, OFF_BY_ONE_LAG, commit_timeout_ms};
+use super::verdict::{CommitHistory, Growth, LagRates, OFF_BY_ONE_LAG};
 use super::{
-    OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES,
-    TopicAndPartition, each_committed_offset,
+    OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, TopicAndPartition,
+    each_committed_offset,
 };
 use crate::meter::TimeSeriesRing;
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, lag};
-use kafkarium_view::{
-    FIRST_COMMIT_TIMEOUT_MS, GroupState, Measured, PartitionName, STUCK_AFTER_MS,
-};
+use kafkarium_view::{GroupState, Measured, PartitionName, Rate, STUCK_AFTER_MS};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -24,13 +22,8 @@ const PARTITION_SAMPLES: usize = 30;
 /// How many of these samples the commit rate is measured over: most groups commit every five
 /// seconds.
 const COMMITS_SAMPLES: usize = 8;
-/// The lowest lags of two periods with this many samples of the whole group are compared. Each
-/// period has a commit.
-const TREND_SAMPLES: usize = 6;
 /// Most groups commit every five seconds, so a shorter delay, in milliseconds, shows nothing.
 pub(crate) const COMMIT_DELAY_MS: u64 = 6_000;
-/// A lag of fewer records does not count as growing.
-const GROWING_LAG_MIN: u64 = 20;
 /// A group rebalances too often with this many rebalances in [`REBALANCES_WINDOW_MS`].
 pub(crate) const REBALANCES_MIN: usize = 3;
 pub(crate) const REBALANCES_WINDOW_MS: u64 = 30_000;
@@ -53,8 +46,12 @@ pub(crate) struct PartitionLagTrend {
     pub(crate) committed_per_min: u64,
     /// Whether the position has moved lately, by the group's own commit interval.
     pub(crate) is_advancing: bool,
-    /// How long records have waited while the group could have committed them, in milliseconds.
-    pub(crate) waited_ms: u64,
+    /// Why the lag of its reader grows, if it does.
+    pub(crate) growth: Option<Growth>,
+    /// The rates between the marks of its reader; `None` with fewer than two.
+    pub(crate) rates: Option<LagRates>,
+    /// How long records have waited while its reader has committed nowhere, in milliseconds.
+    pub(crate) unread_ms: u64,
     /// The age of a record that the group's commit interval explains, in milliseconds.
     usual_delay_ms: u64,
 }
@@ -64,6 +61,22 @@ impl PartitionLagTrend {
     pub(crate) fn is_behind(&self) -> bool {
         self.behind_ms.is_none_or(|behind_ms| behind_ms >= self.usual_delay_ms)
     }
+
+    /// Its share in the rates that explain a growing lag. A reader without one keeps up.
+    fn rates_of_verdict(&self) -> LagRates {
+        let written = Rate::mean(self.written_per_min, MS_PER_MINUTE);
+        match (self.growth, self.rates) {
+            (Some(Growth::Slow), Some(rates)) => rates,
+            (Some(Growth::Stuck | Growth::Blocked), _) => LagRates { taken: Rate::ZERO, written },
+            _ => LagRates { taken: written, written },
+        }
+    }
+}
+
+/// The rates of a group in some partitions, if its lag grows there.
+pub(super) fn growth_rates(trends: &[PartitionLagTrend]) -> Option<LagRates> {
+    let rates: LagRates = trends.iter().map(PartitionLagTrend::rates_of_verdict).sum();
+    (rates.taken < rates.written).then_some(rates)
 }
 
 /// The lag of a group in one partition at one time. A recording stores it as a pair.
@@ -106,22 +119,6 @@ fn offset_rate_per_minute(samples: &[LagSample], offset: fn(&LagSample) -> i64) 
     records.saturating_mul(MS_PER_MINUTE) / period_ms
 }
 
-/// Whether a lag grows: even after its commits, the group is further behind than before. A group
-/// that usually drops from this lag to almost none only commits rarely.
-fn is_growing(history: &[u64]) -> bool {
-    let Some(start) = history.len().checked_sub(2 * TREND_SAMPLES) else { return false };
-    let lowest = |samples: &[u64]| samples.iter().copied().min().unwrap_or(0);
-    let (earlier, recent) = history[start..].split_at(TREND_SAMPLES);
-    let before = lowest(earlier);
-    let now = lowest(recent);
-
-    // A rise of up to 2 % of a small lag does not count.
-    let tolerance = (before / 50).min(GROWING_LAG_MIN);
-    // One commit has already cut a lag of at least two thirds of this one to a quarter.
-    let is_usual = history.windows(2).any(|pair| pair[0] * 3 >= now * 2 && pair[1] * 4 <= pair[0]);
-    now >= GROWING_LAG_MIN && now > before + tolerance && !is_usual
-}
-
 impl ObservedGroups {
     /// Whether the lag of a group grows, as far as its offsets are current.
     pub(crate) fn is_lag_growing(&self, name: &str) -> bool {
@@ -149,6 +146,11 @@ impl ObservedGroups {
     /// The last known lag of a group whose offsets are too old to describe the present.
     pub(crate) fn old_lag(&self, name: &str, now_ms: u64) -> Measured {
         self.known.get(name).map_or(Measured::Unknown, |known| known.as_old(known.lag, now_ms))
+    }
+
+    /// Whether a group is empty, and does not commit without members either.
+    pub(crate) fn has_no_consumer(&self, name: &str, now_ms: u64) -> bool {
+        self.known.get(name).is_some_and(|known| known.has_no_consumer(now_ms))
     }
 
     /// The records that were deleted before a group read them.
@@ -219,20 +221,13 @@ impl ObservedGroup {
         self.snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE)
     }
 
-    /// Adds the present lag to the histories, and judges its trend if that is due.
+    /// Adds the present lag to the histories, and judges it.
     pub(super) fn sample_lag(&mut self, at_ms: u64, context: &dyn ObservedGroupLookups) {
         let samples = self.current_samples(context);
 
         // Without a sample the lag is unknown, not zero.
         self.lag = samples.iter().map(|(_, sample)| sample.lag).reduce(|sum, lag| sum + lag);
         self.forget_deleted_partitions(&samples);
-
-        // After a reset, the history says nothing about the group's rate.
-        if samples.iter().any(|(partition, sample)| self.was_reset(partition, *sample)) {
-            self.histories.clear();
-            self.commits.clear();
-            self.is_lag_growing = false;
-        }
 
         if self.is_share_group() {
             // A partition without a leader or a share coordinator may be missing from the reports.
@@ -250,7 +245,7 @@ impl ObservedGroup {
 
         // Commits are only followed in the topics that the group still reads, and only these count
         // for its trend.
-        self.sample_commits(at_ms, &samples, context);
+        self.judge_commits(at_ms, &samples, context);
         let subscribed =
             samples.iter().filter(|(partition, _)| self.commits.contains_key(partition));
         self.lag_history.push(at_ms, subscribed.map(|(_, sample)| sample.lag).sum());
@@ -262,15 +257,13 @@ impl ObservedGroup {
         self.deleted_unread = self.count_deleted_unread(context);
         self.check_commits_ahead(at_ms, context);
 
-        // A trend takes seconds to see, so the histories are not checked each time.
+        // The estimate changes slowly, so the histories are not checked each time.
         let slot = at_ms / PARTITION_SAMPLE_MS;
         if slot != self.checked_at {
             self.checked_at = slot;
-            self.judge_trend(at_ms);
+            self.behind_ms = self.estimate_behind_ms();
         }
         self.judge_progress(at_ms);
-        // A group that has caught up does not wait for the next check.
-        self.is_lag_growing &= self.lag >= Some(GROWING_LAG_MIN);
     }
 
     /// The lag in each partition with a committed offset or records of a share group, if its end is
@@ -305,35 +298,11 @@ impl ObservedGroup {
         }
     }
 
-    /// Whether the committed offset has moved back. A truncated log moves the position back too,
-    /// but does not raise the lag.
-    fn was_reset(&self, partition: &TopicAndPartition, sample: LagSample) -> bool {
-        let before =
-            self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
-        before
-            .is_some_and(|before| sample.position() < before.position() && sample.lag > before.lag)
-    }
-
-    /// Decides whether its lag grows. Each step uses the results of those before it.
-    fn judge_trend(&mut self, at_ms: u64) {
-        self.commit_interval_ms =
-            self.commits.values().filter_map(CommitHistory::interval_ms).max();
-
-        // The age is unknown if it is unknown in any partition.
-        let behind_ms = self
-            .subscribed_lag_trends()
-            .try_fold(0, |oldest_ms, trend| Some(trend.behind_ms?.max(oldest_ms)));
-        self.behind_ms = behind_ms;
-
-        let is_behind = behind_ms.is_none_or(|ms| ms >= COMMIT_DELAY_MS);
-        let grows = is_behind && self.has_growing_lag(at_ms);
-        if grows {
-            self.grew_at_ms = at_ms;
-        }
-
-        // One commit does not end the verdict, unless the group has caught up.
-        let grew_lately = self.is_lag_growing && at_ms < self.grew_at_ms + COMMIT_DELAY_MS;
-        self.is_lag_growing = grows || (grew_lately && is_behind);
+    /// The estimated age of its oldest record, in milliseconds; `None` if it is unknown in any
+    /// partition.
+    fn estimate_behind_ms(&self) -> Option<u64> {
+        self.subscribed_lag_trends()
+            .try_fold(0, |oldest_ms, trend| Some(trend.behind_ms?.max(oldest_ms)))
     }
 
     /// Whether the group still reads a topic. It keeps the offsets of a topic that its members have
@@ -358,72 +327,28 @@ impl ObservedGroup {
         COMMIT_DELAY_MS.max(interval_ms * 3 / 2 + 2 * PARTITION_SAMPLE_MS)
     }
 
+    /// Whether it is empty, and does not commit without members either.
+    pub(super) fn has_no_consumer(&self, now_ms: u64) -> bool {
+        self.state == GroupState::Empty && !self.commits_without_members(now_ms)
+    }
+
+    /// Whether it has ever had a member: the first one gives a group its protocol type.
+    pub(super) fn has_had_members(&self) -> bool {
+        self.snapshot.protocol_type.as_deref().is_some_and(|kind| !kind.is_empty())
+    }
+
     /// Whether consumers commit without being members, because they assign partitions to
     /// themselves.
-    pub(super) fn commits_without_members(&self, now_ms: u64) -> bool {
+    fn commits_without_members(&self, now_ms: u64) -> bool {
         let has_committed = self
             .active_ms
             .is_some_and(|ms| ms > self.since_ms && now_ms < ms + 2 * self.usual_delay_ms());
 
         // The last commit of a member can take effect after its session has ended, so one commit
         // proves no consumer.
-        let had_members = self.rebalances.iter().any(|rebalance| rebalance.generation.is_some());
         has_committed
-            && (!had_members
+            && (!self.has_had_members()
                 || self.commits.values().any(|commits| commits.count_since(self.since_ms) > 1))
-    }
-
-    /// Whether its lag rises by more than its commit interval explains.
-    fn has_growing_lag(&self, at_ms: u64) -> bool {
-        // The samples of the whole group before the first known lag are zeros, so only those since
-        // then are used.
-        let known_intervals = self
-            .histories
-            .values()
-            .map(|history| history.len())
-            .max()
-            .unwrap_or(0)
-            .saturating_sub(1);
-        let known_samples = (known_intervals * SAMPLES / PARTITION_SAMPLES).next_multiple_of(2);
-        let rises = is_growing(&self.lag_history.newest_samples(known_samples));
-
-        // If no commit is to be expected, its interval explains nothing.
-        let cannot_commit = match self.state {
-            GroupState::Empty => !self.commits_without_members(at_ms),
-            GroupState::Stable => false,
-            _ => at_ms >= self.stable_until_ms.unwrap_or(self.since_ms) + COMMIT_DELAY_MS,
-        };
-        if cannot_commit || self.recent_rebalances(at_ms).count() >= REBALANCES_MIN {
-            return rises;
-        }
-
-        match self.commit_interval_ms {
-            None => rises && self.behind_ms >= Some(FIRST_COMMIT_TIMEOUT_MS),
-            Some(0..=COMMIT_DELAY_MS) => {
-                rises && self.behind_ms.is_none_or(|ms| ms >= self.usual_delay_ms())
-            }
-            // Between rare commits the lag always rises.
-            Some(interval_ms) => {
-                let is_overdue = self.behind_ms >= Some(commit_timeout_ms(Some(interval_ms)));
-                (rises && is_overdue && self.is_stuck) || self.falls_behind_at_commits(interval_ms)
-            }
-        }
-    }
-
-    /// Whether each commit in a partition leaves a larger lag, and the last one has left the
-    /// records of a whole interval.
-    fn falls_behind_at_commits(&self, interval_ms: u64) -> bool {
-        self.commits.iter().any(|(key, commits)| {
-            let per_interval = || {
-                Some(
-                    self.lag_trend(key)?.written_per_min.saturating_mul(interval_ms)
-                        / MS_PER_MINUTE,
-                )
-            };
-            commits
-                .rising_lag()
-                .is_some_and(|lag| lag >= GROWING_LAG_MIN && Some(lag) >= per_interval())
-        })
     }
 
     /// The records between its committed offsets and the starts of the logs, in the topics that it
@@ -468,15 +393,19 @@ impl ObservedGroup {
 
         let (topic, number) = key;
         let name = PartitionName { topic: Arc::clone(topic), partition: *number };
+        let commits = self.commits.get(key);
         Some(PartitionLagTrend {
             behind_ms: self.time_lag_ms(&name, position, newest.end),
             written_per_min: offset_rate_per_minute(&recent, |sample| sample.end),
             committed_per_min,
             is_advancing: has_moved || is_between_rare_commits,
-            waited_ms: self
-                .commits
-                .get(key)
-                .map_or(0, |commits| commits.waited_ms(self.checked_at_ms())),
+            growth: if self.is_lag_growing {
+                commits.and_then(CommitHistory::growth)
+            } else {
+                None
+            },
+            rates: commits.and_then(CommitHistory::rates),
+            unread_ms: commits.map_or(0, CommitHistory::unread_ms),
             usual_delay_ms: self.usual_delay_ms(),
             name,
             position,
@@ -604,12 +533,17 @@ impl ObservedGroup {
         for (partition, sample) in samples.iter().filter(|(_, sample)| sample.lag > 0) {
             let previous =
                 self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
+            // After a reset, records wait whose arrival is forgotten. A truncated log moves the
+            // position back too, but does not raise the lag.
+            let continues = previous.is_some_and(|previous| {
+                sample.position() >= previous.position() || sample.lag <= previous.lag
+            });
             let mut arrivals = match before.remove(partition) {
-                Some(arrivals) if previous.is_some() => arrivals,
+                Some(arrivals) if continues => arrivals,
                 _ => Arrivals::default(),
             };
 
-            let is_observed = follows_closely && previous.is_some() && !self.had_last_known_end;
+            let is_observed = follows_closely && continues && !self.had_last_known_end;
             let oldest = self.share_starts.get(partition).copied().unwrap_or(sample.position());
             arrivals.sample(oldest, Arrival { at_ms, end: sample.end, is_observed });
             self.arrivals.insert(partition.clone(), arrivals);
@@ -660,29 +594,5 @@ impl ObservedGroup {
             .into_iter()
             .map(|sample| sample.lag)
             .collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The lag of each second, if 100 records/s are written and the group commits `taken_per_s` of
-    /// them every `every` seconds.
-    fn lags(seconds: u64, every: u64, taken_per_s: u64) -> Vec<u64> {
-        (0..seconds).map(|second| second * 100 - second / every * every * taken_per_s).collect()
-    }
-
-    #[test]
-    fn a_lag_grows_only_if_commits_do_not_bring_it_back() {
-        assert!(
-            is_growing(&lags(14, 5, 0))
-                && is_growing(&lags(14, 5, 50))
-                && is_growing(&lags(60, 5, 80))
-        );
-        assert!(!is_growing(&lags(11, 5, 0)), "too short to know");
-        assert!((12..60).all(|seconds| !is_growing(&lags(seconds, 5, 100))), "it keeps up");
-        assert!((31..60).all(|seconds| !is_growing(&lags(seconds, 30, 100))), "it commits rarely");
-        assert!(!is_growing(&[5_000; 20]), "a large lag that stays");
     }
 }

@@ -7,16 +7,17 @@
 //! Not here: log end offsets, which belong to the partitions and are passed in.
 
 mod arrivals;
-mod commits;
 mod commits_ahead;
 mod lag;
 mod progress;
 mod summary;
 mod uncommitted;
+mod verdict;
 
-pub(crate) use commits::MARKERS_MAX;
 pub(crate) use lag::{COMMIT_DELAY_MS, PartitionLagTrend, REBALANCES_MIN, REBALANCES_WINDOW_MS};
 pub use uncommitted::{ReadableRecords, UncommittedPartitions};
+pub use verdict::LagRates;
+pub(crate) use verdict::{Growth, MARKERS_MAX};
 
 use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
@@ -39,7 +40,7 @@ use kafkarium_view::{
     GroupsScreenData, GroupsViewParameters, GroupsWithoutCoordinator, Measured, PartitionName,
     Rate, RebalanceOutcome,
 };
-use lag::LagSample;
+use lag::{LagSample, growth_rates};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -123,21 +124,23 @@ struct ObservedGroup {
     sampled_at_ms: u64,
     /// The commits in each partition that it reads.
     #[serde(default)]
-    commits: BTreeMap<TopicAndPartition, commits::CommitHistory>,
-    /// The longest commit interval of its partitions, at the last check; `None` if none is known
-    /// yet.
+    commits: BTreeMap<TopicAndPartition, verdict::CommitHistory>,
+    /// The longest commit interval of its readers; `None` if none is known yet.
     #[serde(default)]
     commit_interval_ms: Option<u64>,
-    /// When its lag was last seen to grow.
+    /// Its lag has risen at some time.
     #[serde(skip)]
-    grew_at_ms: u64,
+    has_lag_risen: bool,
     /// Whether a commit was overdue at the last sample.
     is_stuck: bool,
-    /// Whether its lag grew, at the last check.
+    /// Whether it kept moving its offsets back, at the last sample.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    starts_over: bool,
+    /// Whether its lag grew, at the last sample.
     #[serde(default)]
     is_lag_growing: bool,
-    /// The estimated age of the oldest record that it had not committed, at that check. It is for
-    /// verdicts, and is not shown.
+    /// The estimated age of the oldest record that it had not committed, at the last check. It
+    /// decides the trend, and is not shown.
     #[serde(default)]
     behind_ms: Option<u64>,
     /// The records between its committed offsets and the starts of the logs.
@@ -639,8 +642,9 @@ impl ObservedGroup {
             sampled_at_ms: 0,
             commits: BTreeMap::new(),
             commit_interval_ms: None,
-            grew_at_ms: 0,
+            has_lag_risen: false,
             is_stuck: false,
+            starts_over: false,
             is_lag_growing: false,
             behind_ms: None,
             deleted_unread: 0,
@@ -664,7 +668,7 @@ impl ObservedGroup {
         }
 
         // In an attached cluster, a verdict ends when the offsets behind it become too old.
-        let verdict_can_expire = (self.is_stuck || self.is_lag_growing)
+        let verdict_can_expire = (self.is_stuck || self.starts_over || self.is_lag_growing)
             && context.offsets_reported_ms(&snapshot.group).is_some();
         // The wait of a member's records grows with time alone.
         let records_wait = || self.commits.values().any(|one| one.waiting_since_ms().is_some());
@@ -726,6 +730,7 @@ impl ObservedGroup {
                     _ => None,
                 };
                 waiting.behind_ms = self.oldest_measured_ms(&trends, now_ms);
+                waiting.growth = if self.is_idle(now_ms) { None } else { growth_rates(&trends) };
             }
         }
         input
@@ -745,7 +750,7 @@ impl ObservedGroup {
             + histories
             + self.arrivals.values().map(arrivals::Arrivals::memory_bytes).sum::<usize>()
             + self.commits.len().next_multiple_of(MAP_NODE_ENTRIES)
-                * size_of::<(TopicAndPartition, commits::CommitHistory)>()
+                * size_of::<(TopicAndPartition, verdict::CommitHistory)>()
             + self.lag_history.memory_bytes()
             + members * MEMBER_BYTES
             + (offsets * 3 + self.unassigned.len() + self.first_fetches.len()) * ENTRY_BYTES
@@ -818,6 +823,7 @@ impl ObservedGroup {
             Some(reported_ms) if self.measured_ms == Some(reported_ms) && self.lag.is_some() => {
                 if self.has_stale_offsets(at_ms) {
                     self.is_stuck = false;
+                    self.starts_over = false;
                     self.is_lag_growing = false;
                 }
             }
@@ -927,11 +933,13 @@ impl ObservedGroup {
                 }
                 _ => None,
             };
+            let key = (Arc::clone(&name.topic), name.partition);
             GroupPartitionView {
                 owner: members.iter().position(|member| member.owns.contains(&name)),
                 follower: None,
                 age_ms: age_ms.unwrap_or_default(),
-                stalled_ms: stalled_ms(&(Arc::clone(&name.topic), name.partition)),
+                stalled_ms: stalled_ms(&key),
+                stuck_reason: self.stuck_reason(&key),
                 lag_history: self.partition_lag_history(&name, samples),
                 committed,
                 end: match end {

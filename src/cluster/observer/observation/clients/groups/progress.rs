@@ -1,20 +1,27 @@
-//! Whether a group advances: how long records have waited for a commit that was possible.
+//! Applies the rule of `verdict` to a group: which partitions count, who owns them, and when a
+//! commit was possible. It adds the rules for repeated rebalances and unassigned partitions.
 //!
-//! Invariant: the verdict depends neither on the group's state nor on new writes, so it lasts until
-//! a commit moves.
+//! Invariant: that a group is stuck depends neither on its state nor on new writes, so it lasts
+//! until a commit moves.
 //!
-//! Not here: the wait in one partition (`commits`), and its cause (`diagnosis/lag`).
+//! Not here: the cause (`diagnosis/lag`).
 
-use super::commits::{CommitHistory, CommitSample, commit_timeout_ms};
 use super::lag::LagSample;
+use super::verdict::{
+    self, CommitHistory, GROWING_LAG_MIN, GroupSample, PartitionSample, ReadPartition,
+};
 use super::{
     ObservedGroup, ObservedGroupLookups, ObservedGroups, REBALANCES_MIN, REBALANCES_WINDOW_MS,
     TopicAndPartition,
 };
 use crate::pipelines::client_traffic::ObservedClientTraffic;
-use kafkarium_view::{GroupRebalance, GroupState, STUCK_AFTER_MS, StuckGroup};
-use std::collections::BTreeMap;
+use kafkarium_view::{GroupRebalance, GroupState, STUCK_AFTER_MS, StuckGroup, StuckReason};
 use std::sync::Arc;
+
+/// Kafka's console consumer names its group with this prefix and a random number.
+const CONSOLE_CONSUMER_PREFIX: &str = "console-consumer-";
+/// A group that starts over is empty for up to this time at each restart, in milliseconds.
+const RESTART_MS: u64 = 3_000;
 
 impl ObservedGroups {
     /// The groups that make no progress, by name and without their causes.
@@ -22,17 +29,20 @@ impl ObservedGroups {
         &'a self,
         context: &'a dyn ObservedGroupLookups,
     ) -> impl Iterator<Item = StuckGroup> {
-        self.known.values().filter(|known| known.is_stuck).filter_map(|known| {
-            let stuck = known.detail(1, context).stuck_summary(context.now_ms())?;
-            if stuck.behind > 0 {
-                return Some(stuck);
-            }
+        self.known.values().filter(|known| known.is_stuck || known.starts_over).filter_map(
+            |known| {
+                let stuck = known.detail(1, context).stuck_summary(context.now_ms())?;
+                if stuck.behind > 0 {
+                    return Some(stuck);
+                }
 
-            // Before a first commit there is no lag.
-            let overdue = known.commits.iter().filter(|(key, _)| known.overdue_ms(key) > 0);
-            let behind = overdue.map(|(_, commits)| commits.waiting_records().unsigned_abs()).sum();
-            Some(StuckGroup { behind, ..stuck })
-        })
+                // Before a first commit there is no lag.
+                let overdue = known.commits.iter().filter(|(key, _)| known.overdue_ms(key) > 0);
+                let behind =
+                    overdue.map(|(_, commits)| commits.waiting_records().unsigned_abs()).sum();
+                Some(StuckGroup { behind, ..stuck })
+            },
+        )
     }
 
     /// Notes the isolation level of a group's members, if their fetches show it.
@@ -50,45 +60,75 @@ impl ObservedGroups {
         self.known.get(name).is_some_and(|known| known.reads_uncommitted)
     }
 
-    /// The groups with members whose records wait, and whose commit interval is not known yet, each
-    /// with the number of these records.
+    /// Whether the lag of a group has ever risen, so that its verdict needs last stable offsets.
+    pub(crate) fn has_lag_risen(&self, name: &str) -> bool {
+        self.known.get(name).is_some_and(|known| known.has_lag_risen)
+    }
+
+    /// The groups that only the lack of a commit interval saves from a finding, each with the
+    /// number of records that wait.
     pub(crate) fn without_commit_interval(&self) -> impl Iterator<Item = (Arc<str>, u64)> {
         let unknown = self.known.iter().filter(|(_, known)| {
-            let has_waited =
-                |one: &CommitHistory| one.waited_ms(known.checked_at_ms()) >= STUCK_AFTER_MS;
             known.commit_interval_ms.is_none()
-                && !known.snapshot.members.is_empty()
                 && !known.is_stuck
                 && !known.is_lag_growing
-                && known.commits.values().any(has_waited)
+                && known.has_long_wait()
         });
         unknown.map(|(name, known)| (Arc::clone(name), known.waiting_records()))
     }
 }
 
 impl ObservedGroup {
-    /// Samples the commits in the partitions that it reads, with or without a committed offset.
-    pub(super) fn sample_commits(
+    /// Judges the commits in the partitions that it reads.
+    pub(super) fn judge_commits(
         &mut self,
         at_ms: u64,
         samples: &[(TopicAndPartition, LagSample)],
         context: &dyn ObservedGroupLookups,
     ) {
-        let reported_offset = |(topic, number): &TopicAndPartition| {
-            Some(self.snapshot.offsets.get(topic)?.get(number)?.offset)
-        };
         let coordinated_ms =
             self.loaded_ms.max(context.coordinated_since_ms(self.snapshot.partition));
         let is_regular =
             matches!(self.state, GroupState::Stable | GroupState::Empty) && at_ms > self.since_ms;
-        let regular_since_ms = is_regular.then_some(self.since_ms.max(coordinated_ms));
-        let has_unlisted_consumer =
-            self.snapshot.members.is_empty() && self.commits_without_members(at_ms);
+        let group = GroupSample {
+            at_ms,
+            has_lost_members: self.has_had_members() && self.has_no_consumer(at_ms),
+            regular_since_ms: is_regular.then_some(self.since_ms.max(coordinated_ms)),
+        };
 
-        let mut sampled = BTreeMap::new();
+        let mut sampled = self.sample_partitions(at_ms, coordinated_ms, samples, context);
+        let mut partitions = Vec::from_iter(sampled.iter_mut().map(|(key, sample, history)| {
+            let owner = if self.is_share_group() { None } else { self.owners.get(key) };
+            ReadPartition { owner: owner.map(|owner| &**owner), sample: *sample, history }
+        }));
+        let verdict = verdict::judge(group, &mut partitions);
+
+        self.commits = sampled.into_iter().map(|(key, _, history)| (key, history)).collect();
+        self.commit_interval_ms = verdict.commit_interval_ms;
+        self.is_lag_growing = verdict.is_growing;
+        self.has_lag_risen |= verdict.has_risen;
+    }
+
+    /// The partitions that it reads, with or without a committed offset, each with a sample and its
+    /// history before that. It has had its coordinator since `coordinated_ms`.
+    fn sample_partitions(
+        &self,
+        at_ms: u64,
+        coordinated_ms: u64,
+        samples: &[(TopicAndPartition, LagSample)],
+        context: &dyn ObservedGroupLookups,
+    ) -> Vec<(TopicAndPartition, PartitionSample, CommitHistory)> {
+        if self.is_console_consumer() {
+            return Vec::new();
+        }
+        let reported_offset = |(topic, number): &TopicAndPartition| {
+            Some(self.snapshot.offsets.get(topic)?.get(number)?.offset)
+        };
+
+        let mut sampled = Vec::new();
         let mut add = |partition: &TopicAndPartition, committed: Option<i64>, end: i64| {
             let (topic, number) = partition;
-            let mut history = self.commits.get(partition).copied().unwrap_or_else(|| {
+            let history = self.commits.get(partition).copied().unwrap_or_else(|| {
                 // Without a member, no consumer can have begun at the end.
                 let is_unread = self.unassigned.contains(partition);
                 let first = if is_unread { context.log_start(topic, *number) } else { None };
@@ -99,24 +139,25 @@ impl ObservedGroup {
 
             // A group that has committed elsewhere may work through its partitions in turn.
             let first_fetch = self.first_fetches.get(partition).copied().or(history.first_fetch());
-            let has_lag = committed.is_none_or(|offset| offset < end);
-            let may_commit = has_lag && (has_unlisted_consumer || self.has_member_for(topic));
-            let led_ms = if may_commit { context.led_since_ms(topic, *number) } else { None };
-            history.sample(CommitSample {
-                at_ms,
+            let mut sample = PartitionSample {
                 committed,
                 end,
                 first_fetch: if self.snapshot.offsets.is_empty() { first_fetch } else { None },
                 transactional_end: context.transactional_end(topic, *number),
-                open_transaction_offset: if has_lag && !self.reads_uncommitted {
-                    context.open_transaction_offset(topic, *number)
-                } else {
-                    None
-                },
-                can_commit_since_ms: led_ms.map(|led_ms| led_ms.max(coordinated_ms)),
-                regular_since_ms,
-            });
-            sampled.insert(partition.clone(), history);
+                ..PartitionSample::default()
+            };
+
+            // Only a wait needs the rest, and most partitions have none.
+            if committed.is_none_or(|offset| offset < end) {
+                let led_ms = context.led_since_ms(topic, *number);
+                sample.available_since_ms = led_ms.map(|led_ms| led_ms.max(coordinated_ms));
+                sample.has_member = self.has_member_for(topic);
+                if !self.reads_uncommitted {
+                    sample.open_transaction_offset =
+                        context.open_transaction_offset(topic, *number);
+                }
+            }
+            sampled.push((partition.clone(), sample, history));
         };
 
         for (partition, sample) in
@@ -132,7 +173,9 @@ impl ObservedGroup {
         let knows_offsets = !self.is_share_group() && self.measured_ms != Some(0);
         let mut read = Vec::from_iter(self.owners.keys());
         match self.state {
-            GroupState::Stable => read.extend(&self.unassigned),
+            GroupState::Stable => {
+                read.extend(self.unassigned.iter().filter(|key| !self.owners.contains_key(key)));
+            }
             GroupState::Empty if at_ms >= self.since_ms + REBALANCES_WINDOW_MS => {}
             // A wait for a first commit continues while the members come and go.
             _ => {
@@ -149,8 +192,31 @@ impl ObservedGroup {
                 add(partition, None, end);
             }
         }
+        sampled
+    }
 
-        self.commits = sampled;
+    /// Whether it is a group that Kafka's console consumer has made up. That never commits.
+    fn is_console_consumer(&self) -> bool {
+        let number = self.snapshot.group.strip_prefix(CONSOLE_CONSUMER_PREFIX);
+        self.has_never_committed() && number.is_some_and(|number| number.parse::<u32>().is_ok())
+    }
+
+    fn has_never_committed(&self) -> bool {
+        self.snapshot.offsets.is_empty() && !self.is_share_group()
+    }
+
+    /// Whether a group with the usual commit interval would have a finding by now.
+    fn has_long_wait(&self) -> bool {
+        let at_ms = self.checked_at_ms();
+        let mut commits = self.commits.values();
+        if !self.snapshot.members.is_empty() {
+            return commits.any(|one| one.waited_ms(at_ms) >= STUCK_AFTER_MS);
+        }
+
+        !self.has_had_members()
+            && !self.is_idle(at_ms)
+            && self.lag >= Some(GROWING_LAG_MIN.unsigned_abs())
+            && commits.any(|one| one.unread_ms() >= STUCK_AFTER_MS && one.has_recent_write(at_ms))
     }
 
     /// Whether a member reads a topic, or is about to.
@@ -167,7 +233,7 @@ impl ObservedGroup {
         })
     }
 
-    /// Decides whether the group is stuck.
+    /// Decides whether the group is stuck, or keeps starting over.
     pub(super) fn judge_progress(&mut self, at_ms: u64) {
         let loop_start_ms = self.rebalance_loop_start_ms(at_ms);
         let mut is_in_loop = false;
@@ -183,6 +249,13 @@ impl ObservedGroup {
             self.overdue_ms(key) > 0 && (is_in_loop || self.has_member_for(&key.0))
         };
         self.is_stuck = self.commits.keys().any(is_overdue);
+
+        // The position of a share group also moves back when a new leader loads its last state.
+        let has_members = self.state != GroupState::Empty || at_ms < self.since_ms + RESTART_MS;
+        let checked_at_ms = self.checked_at_ms();
+        self.starts_over = has_members
+            && !self.is_share_group()
+            && self.commits.values().any(|one| one.start_over_period_ms(checked_at_ms).is_some());
     }
 
     /// The rebalances of the last [`REBALANCES_WINDOW_MS`], the oldest first.
@@ -216,14 +289,26 @@ impl ObservedGroup {
     pub(super) fn overdue_ms(&self, key: &TopicAndPartition) -> u64 {
         let Some(commits) = self.commits.get(key) else { return 0 };
         let waited_ms = commits.waited_ms(self.checked_at_ms());
-        let timeout_ms = if commits.has_rebalance_loop() {
-            0
-        } else if self.state == GroupState::Stable && self.unassigned.contains(key) {
-            STUCK_AFTER_MS
-        } else {
-            commit_timeout_ms(commits.interval_ms().or(self.commit_interval_ms))
-        };
-        if waited_ms >= timeout_ms { (waited_ms / 1_000).max(1) * 1_000 } else { 0 }
+        let is_unassigned = self.state == GroupState::Stable && self.unassigned.contains(key);
+        let is_overdue = (is_unassigned && waited_ms >= STUCK_AFTER_MS)
+            || commits.is_stuck(self.commit_interval_ms, self.checked_at_ms());
+        if is_overdue { (waited_ms / 1_000).max(1) * 1_000 } else { 0 }
+    }
+
+    /// How it fails to advance in a partition; `None` if it does not.
+    pub(super) fn stuck_reason(&self, key: &TopicAndPartition) -> Option<StuckReason> {
+        let commits = self.commits.get(key)?;
+        if self.is_stuck && self.overdue_ms(key) > 0 {
+            let is_settled = self.state == GroupState::Stable && !commits.has_rebalance_loop();
+            return Some(if is_settled && self.has_never_committed() {
+                StuckReason::NeverCommitted
+            } else {
+                StuckReason::NoCommit
+            });
+        }
+
+        let period_ms = commits.start_over_period_ms(self.checked_at_ms())?;
+        self.starts_over.then_some(StuckReason::StartsOver { period_ms })
     }
 
     /// The records that wait for a commit in the partitions that it reads.

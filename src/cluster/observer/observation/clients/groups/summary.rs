@@ -218,7 +218,7 @@ impl ObservedGroup {
         // Groups without a problem keep their order, whichever state of a commit they are in.
         let is_without_problem = (GroupLagTrend::KeepsUp..=GroupLagTrend::Unknown).contains(&trend);
 
-        let has_ended = self.state == GroupState::Empty && !self.commits_without_members(now_ms);
+        let has_ended = self.has_no_consumer(now_ms);
         let is_harmless = matches!(trend, GroupLagTrend::KeepsUp | GroupLagTrend::Idle);
 
         let section = if !has_ended && trend < GroupLagTrend::Behind {
@@ -263,14 +263,14 @@ impl ObservedGroup {
 
     /// How the group's lag develops: the first description that applies.
     fn trend(&self, now_ms: u64) -> GroupLagTrend {
-        let has_no_consumer =
-            self.state == GroupState::Empty && !self.commits_without_members(now_ms);
+        let has_no_consumer = self.has_no_consumer(now_ms);
 
         match self.subscribed_lag() {
             _ if self.is_idle(now_ms) => GroupLagTrend::Idle,
             _ if self.deleted_unread > 0 => GroupLagTrend::RecordsDeleted,
             _ if self.is_lag_growing => GroupLagTrend::Grows,
             _ if self.is_stuck => GroupLagTrend::Stuck,
+            _ if self.starts_over => GroupLagTrend::StartsOver,
             Some(0) if has_no_consumer && !self.unassigned.is_empty() => GroupLagTrend::NoMember,
             None | Some(0) if has_no_consumer => GroupLagTrend::Idle,
             _ if has_no_consumer => GroupLagTrend::NoMember,

@@ -5,7 +5,7 @@ use super::*;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_view::Measured;
-use kafkarium_view::{GroupLagTrend, STUCK_AFTER_MS};
+use kafkarium_view::{GroupLagTrend, STUCK_AFTER_MS, StuckReason};
 use kafkarium_view::{GroupSort, GroupSummaryOrder};
 use std::cell::Cell;
 
@@ -67,7 +67,7 @@ fn group(name: &str, state: Classic, members: &[(&str, i32)]) -> GroupSnapshot {
         state,
         state_ends_at: None,
         consumer: None,
-        protocol_type: None,
+        protocol_type: Some(Arc::from("consumer")),
         protocol: Some(Arc::from("range")),
         generation: 3,
         leader: None,
@@ -329,6 +329,24 @@ fn a_group_without_a_first_commit_gets_a_notice_after_90_seconds() {
     let trends = trends_by_second(|_| None);
     assert_eq!(trends[1], GroupLagTrend::NoCommitYet);
     assert_eq!(first_alarm(&trends), Some(92));
+}
+
+#[test]
+fn only_the_console_consumer_may_never_commit() {
+    let reason = |name: &str| {
+        let mut groups = ObservedGroups::default();
+        let mut snapshot = [group(name, Classic::Stable, &[("m1", 0)])];
+        snapshot[0].offsets.clear();
+        for second in 0..100_i64 {
+            let at_ms = second.unsigned_abs() * 1_000;
+            let context = GrowingOffsetSource(second * 10);
+            groups.apply_snapshots(BrokerId(1), at_ms, &snapshot, None, &context);
+        }
+        assert!(!groups.is_lag_growing(name) && groups.without_commit_interval().count() == 0);
+        groups.stuck_groups(&GrowingOffsetSource(1_000)).next().map(|stuck| stuck.reason)
+    };
+    assert_eq!(reason("console-consumer-4711"), None);
+    assert_eq!(reason("console-consumer-app"), Some(StuckReason::NeverCommitted));
 }
 
 /// An attached cluster that is asked for the offsets of groups from time to time.
