@@ -1,6 +1,7 @@
 //! An operator's routine work under steady clients, on a cluster that knows what has happened. An
 //! attached console and a loop of `status` report no election, rebalance, loss or finding that the
-//! host has not seen. They may miss what lies between two polls.
+//! host has not seen. They may miss what lies between two polls, but no loss of records that they
+//! have seen.
 //!
 //! `--nocapture` prints the findings of each step.
 //!
@@ -10,6 +11,7 @@ use crate::support::attached::{attach_to, execute_ok, run_line};
 use crate::support::live::execute;
 use crate::support::{TIMEOUT, eventually, start_live_cluster};
 use kafkarium_attached::{AttachedBackend, AttachedCluster, ChangePermission, ClusterHealth};
+use kafkarium_command::parse_line;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_view::assessment::{Finding, assess};
@@ -530,5 +532,41 @@ fn routine_work_raises_no_alarm_that_the_host_has_not_seen() {
     eventually("a console without a finding", || {
         assess(&operator.console.view(&first_screen())).is_empty().then_some(())
     });
+    cluster.shut_down();
+}
+
+#[test]
+fn an_unclean_election_and_its_loss_are_reported_although_the_old_leader_returns_at_once() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let options = ClusterOptions { dedicated_controllers: Some(1), ..ClusterOptions::default() };
+    let cluster = start_live_cluster(folder.path(), options);
+    let on_host = |lines| run_lines(lines, |command| run_on_host(&cluster, command));
+    on_host(
+        "topic create pay --assignment 1:2 --set min.insync.replicas=1
+        produce pay --count 10 | stop 2",
+    );
+
+    let attached = attach_to(&cluster.bootstrap_servers(), ChangePermission::Operator);
+    attached.poll_continuously();
+    let mut console = AttachedBackend::new(&attached);
+    execute_ok(&cluster, "wait isr pay-0 = 1 --within 90s");
+    for line in [
+        "wait isr pay-0 = 1 --within 90s",
+        "produce pay --rate 100/s --count 20",
+        "wait readable = 20 --within 90s",
+        "wait high-watermark pay-0 = 30 --within 90s",
+        "expect lost = 0",
+    ] {
+        let reply = attached.execute_command(parse_line(line).expect("a command"));
+        assert!(reply.is_success(), "{line}: {reply:?}");
+    }
+    assert!(run_line(&mut console, "expect writes pay = none").is_err());
+
+    on_host("kill 1 | start 2 | wait isr pay-0 != 1 | elect unclean pay-0 | start 1");
+    eventually("the finding", || {
+        let election = console.view(&first_screen()).health.unclean_election.clone();
+        election.filter(|election| election.lost_offsets == 20)
+    });
+    run_line(&mut console, "wait lost = 20 --within 90s").expect("the ledger counts them");
     cluster.shut_down();
 }

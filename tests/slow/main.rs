@@ -39,4 +39,5 @@ mod sql;
 mod storage;
 mod tidy;
 mod tidy_comments;
+mod verdicts;
 mod wire;

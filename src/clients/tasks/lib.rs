@@ -24,6 +24,7 @@ pub use jobs::to_decoded_record;
 pub use save_records::record_to_json;
 
 use consumer::BackgroundConsumerTask;
+use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::{ProduceFormInput, ProduceRecordsCommandArgs, Reply};
 use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::cluster_identity::ClusterIdentity;
@@ -349,11 +350,19 @@ impl WorkloadTasks {
         newest
     }
 
-    /// The ledger's report; `None` if there was no load. Records that are missing from a topic for
-    /// which `is_compacted` is true do not count as lost.
-    pub fn ledger_report(&self, is_compacted: impl Fn(&str) -> bool) -> Option<LedgerReport> {
+    /// Reads or changes the ledger. Loads wait meanwhile.
+    pub fn with_ledger<T>(&self, access: impl FnOnce(&mut Ledger) -> T) -> T {
+        access(&mut lock_ignoring_poison(&self.shared.ledger))
+    }
+
+    /// The ledger's report; `None` if there was no load. A record that is missing at an offset for
+    /// which `may_be_compacted` is true does not count as lost.
+    pub fn ledger_report(
+        &self,
+        may_be_compacted: impl FnMut(&TopicPartition, i64) -> bool,
+    ) -> Option<LedgerReport> {
         let mut ledger = lock_ignoring_poison(&self.shared.ledger);
-        ledger.forget_compacted_records(is_compacted);
+        ledger.forget_compacted_records(may_be_compacted);
         (!ledger.is_empty()).then(|| ledger.report())
     }
 

@@ -7,6 +7,7 @@
 //!
 //! Not here: the resulting view (`observation`).
 
+use super::leader_logs::{UnconfirmedElection, UnconfirmedElections};
 use super::poller::{ClusterPoller, FailureCheck, INITIAL_POLL_BROKERS_MAX};
 use super::remote_state::{BROKER_EPOCH, PolledClusterState};
 use crate::remote_state::{ABSENT_MS, PolledQuorum};
@@ -66,6 +67,7 @@ pub(super) struct PolledClusterEventEmitter {
     controller: Option<(BrokerId, i32)>,
     /// When a partition was last seen to get a new leader.
     election_ms: Option<u64>,
+    pub(super) unconfirmed_elections: UnconfirmedElections,
     /// The newest reported rebalance of each group, in milliseconds.
     rebalances: BTreeMap<Arc<str>, u64>,
 }
@@ -226,6 +228,7 @@ impl PolledClusterEventEmitter {
             updated.extend(self.states.keys());
         }
         self.report_snapshots(poller, observer, &updated, now_ms);
+        self.unconfirmed_elections.check(&poller.remote, observer, now_ms);
         observer.set_without_quotas(poller.remote.is_without_quotas);
 
         if self.is_controller_missing(poller, now_ms) {
@@ -594,7 +597,10 @@ impl PolledClusterEventEmitter {
 
         // New leaders are reported before replicas out of sync.
         for (id, old, new) in &changed {
-            self.report_leader_change(*id, old, new, is_recent, poller, observer);
+            let election = self.report_leader_change(*id, old, new, is_recent, poller, observer);
+            if let Some(election) = election {
+                self.unconfirmed_elections.insert(*id, election);
+            }
         }
         for (id, old, new) in &changed {
             self.report_replica_changes(*id, old, new, observer);
@@ -627,7 +633,8 @@ impl PolledClusterEventEmitter {
         }
     }
 
-    /// Reports a partition's new leader, if it has one.
+    /// Reports a partition's new leader, if it has one. Returns the election if the leader is from
+    /// outside the ISR, so that its log may lack committed records.
     fn report_leader_change(
         &self,
         partition: PartitionId,
@@ -636,24 +643,33 @@ impl PolledClusterEventEmitter {
         is_recent: bool,
         poller: &ClusterPoller,
         observer: &mut Observer,
-    ) {
+    ) -> Option<UnconfirmedElection> {
+        // The epoch also rises without an election, as when a replica is removed.
+        if old.leader == new.leader {
+            return None;
+        }
+
         let is_silent = |broker: BrokerId| {
             self.unresponsive_events.contains_key(&broker)
                 || poller.unresponsive.contains_key(&broker)
         };
+        let topic = self.image.topics.get(&partition.topic);
+        let forbids_unclean =
+            topic.is_some_and(|topic| poller.remote.forbids_unclean_election(&topic.name));
+        let reason = election_reason(old, new, is_recent, forbids_unclean, is_silent);
 
-        // The epoch also rises without an election, as when a replica is removed.
-        if old.leader != new.leader {
-            let topic = self.image.topics.get(&partition.topic);
-            let forbids_unclean =
-                topic.is_some_and(|topic| poller.remote.forbids_unclean_election(&topic.name));
-            let reason = election_reason(old, new, is_recent, forbids_unclean, is_silent);
-            let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event_id(leader));
-            let leader = new.leader;
-            let leader_epoch = new.leader_epoch;
-            let kind = EventKind::LeaderElected { partition, leader, leader_epoch, reason };
-            self.emit_event(observer, CausalEventId::HOST, cause, kind);
-        }
+        let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event_id(leader));
+        let leader_epoch = new.leader_epoch;
+        let kind = EventKind::LeaderElected { partition, leader: new.leader, leader_epoch, reason };
+        self.emit_event(observer, CausalEventId::HOST, cause, kind);
+
+        // The observer's high watermark falls if the old leader returns a truncated log first.
+        Some(UnconfirmedElection {
+            leader: new.leader.filter(|leader| !old.isr.contains(leader))?,
+            leader_epoch,
+            committed: poller.remote.high_watermark_before(partition, leader_epoch)?,
+            seen_ms: self.metadata_ms?,
+        })
     }
 
     /// Reports changes of a partition's replicas and its ISR.

@@ -38,6 +38,7 @@ mod forecast;
 mod handle;
 mod incident;
 mod injected_faults;
+mod leader_logs;
 mod node_actions;
 mod node_command;
 mod node_faults;

@@ -6,6 +6,7 @@
 use super::change_log::ChangeLog;
 use super::feed::PolledClusterEventEmitter;
 use super::injected_faults::InjectedFaults;
+use super::leader_logs::LoadLogChecks;
 use super::node_command::NodeCommand;
 use super::node_faults::NodeObservation;
 use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
@@ -138,6 +139,7 @@ pub(super) struct AttachedObserverState {
     pub(super) scope: AttachedClusterPollScope,
     pub(super) faults: InjectedFaults,
     pub(super) change_log: ChangeLog,
+    load_checks: LoadLogChecks,
     /// The groups in view are those with the greatest lag.
     sorts_by_lag: bool,
     /// The rates of whole topics are in view.
@@ -191,6 +193,7 @@ impl AttachedObserverState {
             scope: AttachedClusterPollScope::default(),
             faults: InjectedFaults::default(),
             change_log: ChangeLog::default(),
+            load_checks: LoadLogChecks::default(),
             sorts_by_lag: false,
             shows_topic_rates: false,
             polls_everything: false,
@@ -254,8 +257,17 @@ impl AttachedObserverState {
         self.observer.sample_charts();
         let deleted = self.observer.take_deleted_topics();
         if deleted.is_empty() {
-            let is_compacted = |topic: &str| poller.remote.topic_config(topic).cleanup_compact;
-            self.observer.set_ledger_report(workload.ledger_report(is_compacted));
+            let awaits_log_end = workload.with_ledger(|ledger| {
+                self.load_checks.check(ledger, &poller.remote, &self.observer, now_ms)
+            });
+            self.observer.set_awaits_log_end(awaits_log_end);
+
+            let mut compacted = BTreeMap::new();
+            self.observer.set_ledger_report(workload.ledger_report(|partition, _| {
+                let is_compacted =
+                    |topic: &String| poller.remote.topic_config(topic).cleanup_compact;
+                *compacted.entry(partition.topic.clone()).or_insert_with_key(is_compacted)
+            }));
         }
         for topic in &deleted {
             workload.on_topic_deleted(topic);
@@ -504,6 +516,8 @@ impl AttachedObserverState {
                 .created_partitions(self.observer.metadata_image())
                 .take(LESSON_PARTITIONS_MAX),
         );
+        partitions.extend(self.feed.unconfirmed_elections.partitions());
+        partitions.extend(self.load_checks.partitions(now_ms));
         partitions.extend(self.partitions_of_topics_in_view());
         partitions.sort();
         partitions.dedup();

@@ -138,6 +138,32 @@ fn a_replica_that_returns_just_before_the_leader_stops_is_elected_cleanly_if_it_
 }
 
 #[test]
+fn an_election_that_looks_clean_is_unclean_if_the_leader_lacks_committed_records() {
+    // The ISR before and after. The topic forbids unclean elections, and had 100 records.
+    let elections: [[&[i32]; 2]; 2] = [[&[1, 3], &[2, 3]], [&[1], &[2, 1]]];
+
+    for [old_isr, new_isr] in elections {
+        for (log_end, expected) in [(100, (1, 0)), (10, (0, 1))] {
+            let mut cluster = cluster();
+            set_partition(&mut cluster, 0, &[1, 2, 3], old_isr);
+            let mut harness = PollerHarness::new(cluster, 100);
+            harness.advance(3_000);
+            let setting =
+                describe_topic("unclean.leader.election.enable", "false", ErrorCode::None);
+            harness.poller.remote.on_describe_configs(&setting);
+
+            set_partition(&mut harness.cluster, 2, &[1, 2, 3], new_isr);
+            harness.cluster.ends.insert(0, log_end);
+            harness.poller.mark_all_polls_due();
+            let findings = findings_during(&mut harness, 3_000);
+
+            assert_eq!(election_counts(&harness), expected, "{new_isr:?} {log_end}");
+            assert_eq!(findings.contains("unclean_election"), log_end < 100, "{findings:?}");
+        }
+    }
+}
+
+#[test]
 fn a_new_replica_is_not_out_of_sync_at_the_start_and_the_end_of_its_move() {
     let mut harness = observed_cluster();
     set_partition(&mut harness.cluster, 0, &[1, 2, 3], &[1, 2]);

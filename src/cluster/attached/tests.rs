@@ -57,7 +57,7 @@ pub(super) struct FakeCluster {
     /// Whether the metadata omits brokers that are down, and names other leaders.
     pub(super) has_failed_over: bool,
     product: Product,
-    ends: BTreeMap<i32, i64>,
+    pub(super) ends: BTreeMap<i32, i64>,
     /// The first offset of every log.
     start: i64,
     /// The leader of the quorum, if it can be requested.

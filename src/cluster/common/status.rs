@@ -148,8 +148,7 @@ impl StatusPartitionCounts {
         let mut all: u64 = 0;
         let mut outdated = 0;
         for (_, topic, state) in image.partitions() {
-            let is_outdated =
-                !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id));
+            let is_outdated = kafkarium_observer::observation::has_outdated_isr(state, down);
             all += 1;
             outdated += u64::from(is_outdated);
             if is_internal(&topic.name) {

@@ -5,10 +5,10 @@
 //!
 //! Not here: the data (`cluster_api`), and the format of events (`events.rs`).
 
-use crate::ack_audit::AUDIT_TIMEOUT;
 use crate::backend::ObserverThread;
 use crate::events::JsonEventEncoder;
 use crate::handle::LiveCluster;
+use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::{Command, DisplayRecord, Reply};
 use kafkarium_net::address::format_host_port;
 use kafkarium_view::assessment::check_readiness;
@@ -41,14 +41,14 @@ impl LiveCluster {
     /// The state that a repair may harm. The first call starts the audit of records.
     pub fn inventory(&self) -> ClusterInventory {
         let supervisor = &self.inner;
-        supervisor.audit_acked_records(AUDIT_TIMEOUT);
+        let lost = supervisor.count_in_logs(ClusterMetric::Lost).map_or(0, |lost| lost.count);
 
         // Offsets come first: a record is processed before its offset is committed.
         supervisor.refresh_scoped_snapshots(&ClusterReportScope::default());
         let observer = supervisor.host.lock_observer().observer.clone_for_recording();
         let faults =
             supervisor.host.list_faults().into_iter().flat_map(|fault| fault.ids).collect();
-        ClusterInventory::collect(&observer, supervisor.workload.inventory(), faults)
+        ClusterInventory::collect(&observer, supervisor.workload.inventory(), faults, lost)
     }
 
     /// Access for the control socket. Unlike [`LiveCluster::api_with_recording`], it starts no
@@ -136,7 +136,7 @@ impl ClusterApi for LiveClusterApi {
     }
 
     fn topic_ledgers(&self) -> Option<Vec<TopicLedger>> {
-        Some(self.cluster.inner.audit_acked_records(AUDIT_TIMEOUT))
+        Some(self.cluster.inner.check_losses().topics)
     }
 
     fn produce_records(

@@ -115,7 +115,7 @@ impl LiveCluster {
             while !stopped.load(Ordering::Relaxed) {
                 let Some(supervisor) = weak.upgrade() else { return };
                 supervisor.refresh_snapshots();
-                supervisor.audit_after_leader_change();
+                supervisor.continue_background_audit();
 
                 std::thread::sleep(SNAPSHOT_MIN_INTERVAL);
                 version = supervisor.host.history.wait_for_change(version, SNAPSHOT_INTERVAL);

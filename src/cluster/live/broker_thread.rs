@@ -966,6 +966,7 @@ impl BrokerThread {
         self.mailbox.close();
         if let Some(broker) = &self.broker {
             self.status.set_last_image(Arc::clone(broker.metadata_image()));
+            self.host.ack_audit.on_broker_ended(broker);
         }
 
         let store = self.store.take().expect("open until the end");

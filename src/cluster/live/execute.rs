@@ -6,7 +6,6 @@
 //! Not here: the commands and their replies (`cluster/common/execute`), and the brokers' processes
 //! (`supervisor.rs`).
 
-use crate::ack_audit::AUDIT_TIMEOUT;
 use crate::handle::LiveCluster;
 use crate::history::BrokerExitReason;
 use crate::simulator_only::simulator_only_reason;
@@ -17,13 +16,15 @@ use kafkarium_base::groups::NamedMember;
 use kafkarium_cluster::execute::{
     AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
     ClusterCommandHost, CommandError, ExecutedCommand, FaultEvent, HostClients, HostFaults,
-    HostIdentity, HostKind, HostLifecycle, HostNodes, HostQueries, HostTime, ObservationTime,
-    execute_undoable, read_status, required_report_scope,
+    HostIdentity, HostKind, HostLifecycle, HostNodes, HostQueries, HostTime, LogCheckLimiter,
+    ObservationTime, execute_undoable, read_status, required_report_scope,
 };
 use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
 use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::client_faults::ClientRequestCounts;
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PredicateResult};
+use kafkarium_command::predicate::{
+    ClusterMetric, ClusterPredicateValueSource, PredicateResult, RecordCount,
+};
 use kafkarium_command::{
     BrokerSelector, ClusterPredicate, Command, Reply, RunCommandDuration, resolve_selector,
 };
@@ -156,6 +157,21 @@ impl LiveCluster {
         Reply::success(format!("Time runs at {}.", f64::from(permille) / 1_000.0))
     }
 
+    /// Evaluates a predicate on new snapshots, with the counts of the ledger and of a new pass of
+    /// the audit.
+    fn evaluate_cached(&self, predicate: &ClusterPredicate) -> PredicateResult {
+        if let ClusterPredicate::Requests(of) = predicate {
+            return of
+                .evaluate(Some(self.inner.host.lock_request_counts().sum(&of.client, of.api)));
+        }
+        if predicate.metric_counted_in_logs().is_some_and(ClusterMetric::is_loss) {
+            self.inner.audit_acked_records();
+        }
+
+        self.inner.refresh_scoped_snapshots(&required_report_scope(predicate));
+        predicate.explain_on(&self.inner.host.lock_observer().observer)
+    }
+
     /// Checks the cluster until `check` is done, for `within` at most, and at least once. Returns
     /// the last value.
     fn poll_until<T>(
@@ -280,22 +296,12 @@ impl HostQueries for LiveCluster {
     }
 
     fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        match predicate {
-            ClusterPredicate::Requests(of) => {
-                return of
-                    .evaluate(Some(self.inner.host.lock_request_counts().sum(&of.client, of.api)));
-            }
-            ClusterPredicate::ClusterMetric {
-                count: ClusterMetric::Lost | ClusterMetric::LostWithAcks(_),
-                ..
-            } => self.audit_records(),
-            _ => {}
-        }
-        self.query_state(&required_report_scope(predicate), |cluster| predicate.explain_on(cluster))
+        let from_logs = predicate.evaluate_on_logs(|metric| self.inner.count_in_logs(metric));
+        from_logs.unwrap_or_else(|| self.evaluate_cached(predicate))
     }
 
-    fn audit_records(&mut self) {
-        self.inner.audit_acked_records(AUDIT_TIMEOUT);
+    fn count_in_logs(&mut self, metric: ClusterMetric) -> Option<RecordCount> {
+        self.inner.count_in_logs(metric)
     }
 
     fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError> {
@@ -498,10 +504,20 @@ impl HostTime for LiveCluster {
     }
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
-        self.poll_until(within, |cluster| {
-            let result = cluster.clone().evaluate(predicate);
+        let mut limiter = LogCheckLimiter::default();
+        let reads_logs = predicate.metric_counted_in_logs().is_some();
+        let result = self.poll_until(within, |cluster| {
+            let mut result = cluster.evaluate_cached(predicate);
+            if result.holds && reads_logs {
+                result.holds = false;
+                if limiter.try_acquire(cluster.cluster_time()) {
+                    result = cluster.clone().evaluate(predicate);
+                }
+            }
             Polled { is_done: result.holds, value: result }
-        })
+        });
+
+        if reads_logs && !result.holds { self.evaluate(predicate) } else { result }
     }
 
     fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool {

@@ -4,7 +4,7 @@
 
 use crate::connection::CloseMode;
 use crate::history::HostHistoryEvent;
-use crate::mailbox::{BrokerMailboxItem, PriorityMailboxMessage};
+use crate::mailbox::BrokerMailboxItem;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_base::groups::NamedMember;
@@ -12,11 +12,10 @@ use kafkarium_cluster::execute::{CommandError, FaultEvent};
 use kafkarium_command::Command;
 use kafkarium_command::client_faults::{ClientFaultCommand, matches_id};
 use kafkarium_config::options::Durability;
-use kafkarium_engine::broker::Broker;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_faults::{CLIENTS, DiskFaults, Fault, FaultCategory, FaultTarget};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_storage::{BrokerStore, CorruptedBatch, StoreFaultControl};
+use kafkarium_storage::{CorruptedBatch, StoreFaultControl};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
@@ -159,16 +158,9 @@ impl Supervisor {
         coordinator: BrokerId,
         group: &str,
     ) -> Option<Vec<NamedMember>> {
-        let (reply, receiver) = mpsc::channel();
         let group = group.to_owned();
-        // The caller may have given up.
-        let inspect =
-            move |broker: &Broker, _: &BrokerStore| drop(reply.send(broker.group_members(&group)));
-        self.lock_brokers()
-            .get(&coordinator)?
-            .mailbox
-            .send_control(PriorityMailboxMessage::Inspect(Box::new(inspect)));
-        receiver.recv_timeout(COORDINATOR_TIMEOUT).ok()?
+        let reply = self.inspect_broker(coordinator, move |broker, _| broker.group_members(&group));
+        reply?.recv_timeout(COORDINATOR_TIMEOUT).ok()?
     }
 
     /// Starts a rebalance without the evicted members. Returns whether the coordinator has done so.
@@ -215,6 +207,16 @@ impl Supervisor {
             Some(store) => self.corrupt_running_broker(id, &store, partition, offset)?,
             None => self.corrupt_stopped_broker(id, partition, offset)?,
         };
+
+        if let Some(slot) = self.lock_brokers().get_mut(&id) {
+            slot.closed_disk.on_damaged();
+        }
+        if let Some(batch) = &damaged
+            && let Some(topic) = self.newest_image().topic_ids.get(&batch.topic)
+        {
+            let partition = PartitionId::new(*topic, batch.partition);
+            self.host.ack_audit.on_batch_corrupted(partition, batch.base_offset);
+        }
 
         let text = format!("disk corrupt {id}");
         self.emit(HostHistoryEvent::FaultBegan {

@@ -21,8 +21,9 @@
 //!   The console enters at `backend.rs`, and HTTP at `api.rs`.
 //! - Observation: `observer_feed.rs` feeds `live_observer.rs`. `request_metrics.rs` and
 //!   `wire_capture.rs` record requests, and `client_processes.rs` finds their programs with
-//!   `procfs.rs`. `ack_audit.rs` and `shared_ack_audit.rs` look for lost records. `events.rs` and
-//!   `data_loss_notices.rs` format events.
+//!   `procfs.rs`. `ack_audit.rs` and `shared_ack_audit.rs` look for lost records, and
+//!   `log_checks.rs` reads the logs for conditions. `events.rs` and `data_loss_notices.rs` format
+//!   events.
 //!
 //! Invariants: a broker, client or console affects the others only through Kafka's protocol; no
 //! call of the handle waits for a broker longer than its documentation states.
@@ -64,6 +65,7 @@ mod interceptor;
 mod jwks;
 mod leadership;
 mod live_observer;
+mod log_checks;
 mod login;
 mod mailbox;
 mod observer_feed;

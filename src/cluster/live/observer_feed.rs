@@ -9,7 +9,6 @@ use crate::socket_server::SocketServer;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_config::options::Durability;
-use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
@@ -128,7 +127,7 @@ impl Supervisor {
     }
 
     /// Calls `inspect` if a broker is down and its store can be read.
-    fn inspect_store_if_down(&self, id: BrokerId, inspect: impl FnOnce(&dyn LogReader)) {
+    pub(super) fn inspect_store_if_down(&self, id: BrokerId, inspect: impl FnOnce(&dyn LogReader)) {
         let slots = self.lock_brokers();
         let Some(slot) = slots.get(&id).filter(|slot| !is_broker_alive(slot)) else { return };
         if self.options.durability == Durability::Memory {
@@ -177,10 +176,10 @@ impl Supervisor {
             self.host.with_link_faults(|links| active_faults::link_reports(links, &traffic));
         let images = snapshots.iter().map(|snapshot| &snapshot.image).chain(&stores.last_images);
         let newest_image = images.max_by_key(|image| (image.epoch, image.end_offset));
-        let ledger = self.workload.ledger_report(|topic| {
-            newest_image
-                .is_some_and(|image| topic_config(image, &self.config, topic).cleanup_compact)
-        });
+        let ledger = match newest_image {
+            Some(image) => self.ledger_report(image),
+            None => self.workload.ledger_report(|_, _| false),
+        };
         let own_clients = self.workload.own_clients();
 
         let mut observed = self.host.lock_observer();
@@ -192,6 +191,12 @@ impl Supervisor {
         }
         for image in &stores.last_images {
             observed.observer.apply_last_metadata(image);
+        }
+        for replica in self.host.ack_audit.take_last_replicas() {
+            let committed = |(_, start): &&(i32, i64)| *start < replica.high_watermark;
+            if let Some((epoch, _)) = replica.epochs.iter().rfind(committed) {
+                observed.observer.record_commit(replica.partition, *epoch, replica.high_watermark);
+            }
         }
 
         let process_of = |connection| client_processes.process_of(connection);

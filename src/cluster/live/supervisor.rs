@@ -21,6 +21,7 @@ use crate::connection::CloseMode;
 use crate::extra_listener::ExtraListener;
 use crate::history::{BrokerExitReason, HostHistoryEvent};
 use crate::host::LiveHostState;
+use crate::log_checks::ClosedDisk;
 use crate::mailbox::{
     BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage,
 };
@@ -94,6 +95,7 @@ pub(super) struct BrokerHandle {
     pub(super) since: Instant,
     /// What is left of its logs, while it is down.
     pub(super) logs: Arc<[StoredLog]>,
+    pub(super) closed_disk: ClosedDisk,
 }
 
 /// The shared state of a live cluster.
@@ -343,6 +345,7 @@ impl Supervisor {
             skew_ms: Arc::default(),
             since: self.host.clock.now(),
             logs: Arc::default(),
+            closed_disk: ClosedDisk::default(),
             member,
         };
 
@@ -527,16 +530,18 @@ impl Supervisor {
     }
 
     /// Waits for a thread that ends and for its ports to close, and keeps what the thread returns.
-    fn join_thread(&self, slot: &mut BrokerHandle) {
+    pub(super) fn join_thread(&self, slot: &mut BrokerHandle) {
         let Some(thread) = slot.thread.take() else { return };
         match thread.join() {
             Ok(BrokerThreadResult { memory, seqs, logs, reason }) => {
                 slot.memory = memory;
                 slot.seqs = seqs;
+                slot.closed_disk.on_process_ended(&logs, &reason);
                 slot.logs = logs.into();
                 slot.status.set_phase(BrokerThreadLifecycleState::Ended(reason));
             }
             Err(_) => {
+                slot.closed_disk = ClosedDisk::default();
                 let message = "its thread ended without a result".to_owned();
                 slot.status.set_phase(BrokerThreadLifecycleState::Ended(
                     BrokerExitReason::Crashed { message },
@@ -726,6 +731,8 @@ impl Supervisor {
             *memory = MemoryStore::new(memory.max_bytes());
         }
 
+        self.host.ack_audit.lock().forget_expired(&slot.logs);
+        slot.closed_disk = ClosedDisk::wiped();
         slot.member.directory = directory;
         slot.logs = Arc::default();
         self.host.emit(HostHistoryEvent::Wiped { broker: id });

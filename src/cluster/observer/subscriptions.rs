@@ -104,7 +104,7 @@ impl Subscription {
 }
 
 /// The topics of a group's present members. The assignment shows those of a regular expression.
-pub(crate) fn topics_of_members(group: &GroupSnapshot) -> BTreeSet<&str> {
+pub fn topics_of_members(group: &GroupSnapshot) -> BTreeSet<&str> {
     let mut topics = BTreeSet::new();
     for member in &group.members {
         topics.extend(member.subscribes.iter().map(|topic| &**topic));

@@ -6,7 +6,7 @@
 use kafkarium_base::static_config::set_static_config;
 use kafkarium_cluster::execute::read_status;
 use kafkarium_cluster::status::ClusterStatus;
-use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
+use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::racks::Racks;
 use kafkarium_command::{
     BrokerCommand, ClusterPredicate, Command, ConsoleCommand, Reply, StatusOptions,
@@ -164,7 +164,7 @@ impl LessonHost for SimTimeline {
     }
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        predicate.explain_on(self.world() as &dyn ClusterPredicateValueSource)
+        self.world().check_predicate(predicate)
     }
 
     fn status(&mut self) -> Option<ClusterStatus> {

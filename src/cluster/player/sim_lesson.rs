@@ -229,10 +229,12 @@ impl SimLesson {
             self.pending = match &line.action {
                 LessonScriptAction::Advance(time) => Some(LessonWait::Time(timeline.now() + *time)),
                 LessonScriptAction::Command(command) if !line.must_fail => match &**command {
+                    // Only the command itself knows when a wait ends that reads the logs.
                     Command::Wait { predicate, within }
-                        if predicate
-                            .never_holds_reason(|selector| timeline.resolve_brokers(selector))
-                            .is_none() =>
+                        if predicate.metric_counted_in_logs().is_none()
+                            && predicate
+                                .never_holds_reason(|selector| timeline.resolve_brokers(selector))
+                                .is_none() =>
                     {
                         Some(LessonWait::Predicate(
                             Box::new(predicate.clone()),

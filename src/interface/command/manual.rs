@@ -126,18 +126,27 @@ pub const CONDITIONS: &[(&str, &str)] = &[
         "reads orders = billing,shipping",
         "the applications that read a topic: exactly these, or none",
     ),
-    ("writes orders = shop", "the applications that write to a topic"),
+    (
+        "writes orders = shop",
+        "the applications that write to a topic; unknown on an attached cluster",
+    ),
     (
         "requests billing Produce > 5",
         "the requests of an API from a client id; * at its end stands for any text",
     ),
     ("controller != none", "the active controller: a broker or none"),
     ("alive >= 2", "brokers that run and are not fenced"),
-    ("under-replicated = 0", "partitions with replicas that are not in sync"),
+    (
+        "under-replicated = 0",
+        "partitions with a replica that is not in sync, or that has been down for two session timeouts",
+    ),
     ("leaderless = 0", "partitions without a leader"),
     ("faults = 0", "active faults"),
     ("quorum-epoch > 1", "the epoch of the metadata quorum, which rises with each election"),
-    ("acked > 100", "acknowledged records of this program's own producers"),
+    (
+        "acked > 100",
+        "acknowledged records of `produce --rate` and the demo, not of a `produce` without `--rate`",
+    ),
     (
         "readable > 100",
         "those of them that consumers could read; retention and compaction do not lower it",

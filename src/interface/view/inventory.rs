@@ -7,9 +7,7 @@ use crate::FaultId;
 use crate::ledger::RecordAudit;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, PartitionMetric, ReplicaListKind,
-};
+use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{BackgroundConsumerSpec, PartitionArg, ProduceRecordsCommandArgs};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,8 +44,8 @@ impl ClusterInventory {
         cluster: &dyn ClusterPredicateValueSource,
         workload: WorkloadInventory,
         faults: BTreeSet<FaultId>,
+        lost: u64,
     ) -> ClusterInventory {
-        let lost = cluster.cluster_metric(ClusterMetric::Lost).unwrap_or(0);
         let mut inventory = ClusterInventory { lost, faults, ..ClusterInventory::default() };
 
         for partition in workload.audit.partitions() {

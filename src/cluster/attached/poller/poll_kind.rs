@@ -153,6 +153,7 @@ impl PollKind {
         match self {
             PollKind::Metadata | PollKind::MetadataInView => {
                 predicate.partition().is_some()
+                    || count.is_some_and(ClusterMetric::is_loss)
                     || matches!(predicate, ClusterPredicate::Controller { .. })
                     || matches!(
                         count,

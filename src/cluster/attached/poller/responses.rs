@@ -191,6 +191,7 @@ impl ClusterPoller {
                 );
             }
             (PollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
+                self.remote.record_leader_ends(pending.at_ms, broker, response);
                 self.remote.on_list_offsets(
                     now_ms,
                     broker,

@@ -73,11 +73,22 @@ struct PolledReplicaLog {
     size_bytes: Option<u64>,
 }
 
+/// The log end that a broker has returned while the metadata named it as the leader.
+#[derive(Debug, Clone, Copy)]
+struct PolledLeaderEnd {
+    leader_epoch: i32,
+    log_end: i64,
+    /// When the request was sent.
+    sent_ms: u64,
+}
+
 /// What the leader last returned for a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct PolledHighWatermark {
     leader_epoch: i32,
     high_watermark: i64,
+    /// The last high watermark of an earlier leader epoch.
+    earlier: Option<i64>,
     /// When a leader has last returned it.
     polled_ms: u64,
     /// Since when the leader has had records beyond it.
@@ -133,6 +144,7 @@ pub(super) struct PolledClusterState {
     /// Some follower has returned an offset, so the cluster does not answer only for leaders.
     has_follower_responded: bool,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
+    leader_ends: BTreeMap<PartitionId, PolledLeaderEnd>,
     /// When each broker has last returned a high watermark, in milliseconds.
     pub(super) ends_polled_ms: BTreeMap<BrokerId, u64>,
     /// When a broker has last returned the ELR of each partition that has one, in milliseconds.
@@ -348,6 +360,56 @@ impl PolledClusterState {
         }
     }
 
+    /// Keeps the log ends of the partitions that a broker leads, with the time of their request.
+    pub(super) fn record_leader_ends(
+        &mut self,
+        sent_ms: u64,
+        broker: BrokerId,
+        response: &m::ListOffsetsResponse,
+    ) {
+        for topic in &response.topics {
+            if self.has_other_topic(broker, topic.name.0.as_str()) {
+                continue;
+            }
+
+            for reported in &topic.partitions {
+                if let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
+                    && let Some(state) = self.image.partition(id)
+                    && state.leader == Some(broker)
+                    && reported.error_code == ErrorCode::None.code()
+                    && reported.offset >= 0
+                {
+                    let leader_epoch = state.leader_epoch;
+                    let end = PolledLeaderEnd { leader_epoch, log_end: reported.offset, sent_ms };
+                    self.leader_ends.insert(id, end);
+                }
+            }
+        }
+    }
+
+    /// The log end of a leader of this epoch or a later one, by a request from `since_ms` on.
+    pub(super) fn leader_log_end(
+        &self,
+        id: PartitionId,
+        leader_epoch: i32,
+        since_ms: u64,
+    ) -> Option<i64> {
+        let end = self.leader_ends.get(&id)?;
+        (end.leader_epoch >= leader_epoch && end.sent_ms >= since_ms).then_some(end.log_end)
+    }
+
+    /// The last high watermark that a leader before this epoch has returned.
+    pub(super) fn high_watermark_before(&self, id: PartitionId, leader_epoch: i32) -> Option<i64> {
+        let mark = self.high_watermarks.get(&id)?;
+        if mark.leader_epoch < leader_epoch { Some(mark.high_watermark) } else { mark.earlier }
+    }
+
+    /// The high watermark of a partition, if its present leader has returned it.
+    pub(super) fn present_high_watermark(&self, id: PartitionId) -> Option<i64> {
+        let mark = self.high_watermarks.get(&id)?;
+        (mark.leader_epoch == self.image.partition(id)?.leader_epoch).then_some(mark.high_watermark)
+    }
+
     fn replica_log_mut(&mut self, broker: BrokerId, id: PartitionId) -> &mut PolledReplicaLog {
         self.replica_logs.entry(broker).or_default().entry(id).or_default()
     }
@@ -410,6 +472,7 @@ impl PolledClusterState {
         let new = PolledHighWatermark {
             leader_epoch,
             high_watermark,
+            earlier: self.high_watermark_before(id, leader_epoch),
             polled_ms: now_ms,
             uncommitted_since_ms: None,
             is_stalled: false,
@@ -776,6 +839,7 @@ impl PolledClusterState {
         }
         self.outdated_log_ends.retain(|(id, broker)| is_hosted(*broker, *id));
         self.high_watermarks.retain(|id, _| image.partition(*id).is_some());
+        self.leader_ends.retain(|id, _| image.partition(*id).is_some());
         self.settings.retain(|name, _| image.topic_ids.contains_key(name));
     }
 }

@@ -9,7 +9,7 @@
 use super::{CommandResult, HostClients, HostQueries, HostTime};
 use kafkarium_admin::{PartitionDescription, TopicDescription, describe_topic};
 use kafkarium_base::time::Instant;
-use kafkarium_command::predicate::PartitionMetric;
+use kafkarium_command::predicate::{ClusterMetric, PartitionMetric};
 use kafkarium_command::{ClusterPredicate, PartitionArg, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -24,13 +24,15 @@ const CATCH_UP_MS: u64 = 3_000;
 /// The pause before a description is requested again, in milliseconds.
 const RETRY_BACKOFF_MS: u64 = 25;
 
-/// What the last `wait` for the leader, the replicas or the epoch of a partition has seen.
+/// What the last `wait` for leaders, replicas or an epoch has seen.
 #[derive(Debug, Clone)]
 pub struct AwaitedMetadata {
     image: Arc<MetadataImage>,
     /// The partition of a `wait leader` that has found the leader dead, which the metadata shows
     /// only after the controller has fenced it.
     leaderless: Option<PartitionArg>,
+    /// The `wait` has counted partitions. It says nothing of one that has changed since.
+    is_of_count: bool,
     /// From then on, `topic describe` takes what it gets.
     expires_at: Instant,
 }
@@ -44,13 +46,26 @@ pub(super) fn note_awaited(host: &mut (impl HostQueries + HostTime), predicate: 
         }
         ClusterPredicate::ReplicaList { .. }
         | ClusterPredicate::PartitionMetric { metric: PartitionMetric::LeaderEpoch, .. } => None,
+        ClusterPredicate::ClusterMetric {
+            count: ClusterMetric::UnderReplicated | ClusterMetric::Leaderless,
+            ..
+        } => None,
         _ => return,
     };
     let Some(image) = host.metadata_image() else { return };
 
-    let expires_at = host.cluster_time().plus_millis(CATCH_UP_MS);
-    let awaited = AwaitedMetadata { image, leaderless, expires_at };
-    host.with_awaited_metadata(|kept| *kept = Some(awaited));
+    let now = host.cluster_time();
+    let is_of_count = matches!(predicate, ClusterPredicate::ClusterMetric { .. });
+    let expires_at = now.plus_millis(CATCH_UP_MS);
+    let mut awaited = AwaitedMetadata { image, leaderless, is_of_count, expires_at };
+    host.with_awaited_metadata(|kept| {
+        // What an earlier `wait` has seen of a single partition still holds.
+        if is_of_count && let Some(earlier) = kept.take().filter(|kept| now < kept.expires_at) {
+            awaited.leaderless = earlier.leaderless;
+            awaited.is_of_count = earlier.is_of_count;
+        }
+        *kept = Some(awaited);
+    });
 }
 
 /// Executes `topic describe`, again while its result is behind a recent `wait`.
@@ -118,9 +133,10 @@ impl AwaitedMetadata {
 
             match (self.image.partition(id), present.partition(id)) {
                 (Some(seen), Some(present)) => {
-                    is_older(described, seen, present)
-                        || described.is_leader_unready
-                        || names_dead_leader
+                    let is_taking_over = described.is_leader_unready
+                        && (!self.is_of_count
+                            || (seen == present && !has_no_live_leader(host, &partition)));
+                    is_older(described, seen, present) || is_taking_over || names_dead_leader
                 }
                 _ => false,
             }

@@ -1,15 +1,14 @@
 //! What commands need of a host, with a trait for each role. A function of `execute` names the
 //! roles that it uses. A host does what it is asked, without checking whether that makes sense.
 
-use super::{
-    AwaitedMetadata, BrokerListCommandRow, CommandError, FaultEvent, HostIdentity,
-    required_report_scope,
-};
+use super::{AwaitedMetadata, BrokerListCommandRow, CommandError, FaultEvent, HostIdentity};
 use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::ClientRequestCounts;
-use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
+use kafkarium_command::predicate::{
+    ClusterMetric, ClusterPredicateValueSource, PredicateResult, RecordCount,
+};
 use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
@@ -107,13 +106,13 @@ pub trait HostQueries: HostNodes {
         query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
     ) -> T;
 
-    /// Evaluates a predicate on the present state of the cluster.
-    fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        self.query_state(&required_report_scope(predicate), |cluster| predicate.explain_on(cluster))
-    }
+    /// Evaluates a predicate on the present state of the cluster, and of its logs.
+    fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult;
 
-    /// Looks for lost records of other programs' producers, so that the next query counts them.
-    fn audit_records(&mut self) {}
+    /// Counts records in the logs as they are now, for a metric that
+    /// [`ClusterMetric::is_counted_in_logs`]. It takes no cluster time. `None`: there are no
+    /// records to count.
+    fn count_in_logs(&mut self, metric: ClusterMetric) -> Option<RecordCount>;
 
     /// The causes of the present problems.
     ///

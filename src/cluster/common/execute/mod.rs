@@ -23,6 +23,7 @@ mod restart;
 mod start;
 mod status;
 mod undo;
+mod wait;
 mod xray;
 
 pub use crate::status::BrokerListCommandRow;
@@ -37,10 +38,11 @@ pub use host::{
 pub use lifecycle::{HostIdentity, HostKind, broker_list_reply};
 pub use status::read_status;
 pub use undo::{ExecutedCommand, execute_undoable};
+pub use wait::LogCheckLimiter;
 
 use kafkarium_base::format::capitalize;
 use kafkarium_command::client_faults::ClientFaultCommand;
-use kafkarium_command::predicate::{GroupMetric, PredicateResult};
+use kafkarium_command::predicate::GroupMetric;
 use kafkarium_command::values::join_ids_with_spaces;
 use kafkarium_command::{
     BrokerSelector, CertCommand, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand,
@@ -120,7 +122,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             faults::remove_faults_of_ended_consumers(host).map(|()| reply)
         }
 
-        Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
+        Command::Wait { predicate, within } => Ok(wait::execute_wait(host, predicate, *within)),
         Command::Expect { predicate } => {
             Ok(host.evaluate(predicate).with_expectation(predicate).into())
         }
@@ -239,23 +241,6 @@ fn reject_consumer_in_share_group(
         cluster.group_metrics(group).is_some_and(|values| values.is_share_group)
     });
     if is_share_group { Err(CommandError::ShareGroup(group.clone())) } else { Ok(()) }
-}
-
-fn execute_wait(
-    host: &mut (impl HostQueries + HostTime),
-    predicate: &ClusterPredicate,
-    within: Duration,
-) -> Reply {
-    if let Some(reason) = predicate.never_holds_reason(|selector| host.resolve_brokers(selector)) {
-        return Reply::failed(reason);
-    }
-
-    let PredicateResult { holds, observed } = host.wait_until(predicate, within);
-    if holds {
-        describe::note_awaited(host, predicate);
-        return Reply::success_with_data(format!("{observed}."), json!({ "seen": observed }));
-    }
-    Reply::timed_out(format!("{predicate} is still false: {observed}"))
 }
 
 /// The offsets and groups that a condition needs. Leaders, replicas and counts come from the

@@ -18,11 +18,10 @@ struct StatusMetrics {
 }
 
 impl StatusMetrics {
-    fn read(cluster: &dyn ClusterPredicateValueSource) -> StatusMetrics {
+    fn read(cluster: &dyn ClusterPredicateValueSource, lost: u64) -> StatusMetrics {
         let count = |metric| cluster.cluster_metric(metric).unwrap_or(0);
 
         // Lost records of other programs' producers are reported even without a ledger.
-        let lost = count(ClusterMetric::Lost);
         let acked = cluster.cluster_metric(ClusterMetric::Acked).or((lost > 0).then_some(0));
         let records = acked.map(|acked| RecordCounts {
             acked,
@@ -57,7 +56,7 @@ pub fn read_status(
             host.diagnose(ObservationTime::Now).ok()
         };
 
-    host.audit_records();
+    let lost = host.count_in_logs(ClusterMetric::Lost).map_or(0, |lost| lost.count);
     let (controllers, brokers): (Vec<_>, Vec<_>) =
         host.list_nodes().into_iter().partition(|node| host.is_dedicated_controller(node.id));
     let image = host.metadata_image().unwrap_or_default();
@@ -71,7 +70,10 @@ pub fn read_status(
         .collect();
     let (StatusMetrics { controller, faults, records }, counts) =
         host.query_state(&ClusterReportScope::BROKERS, |cluster| {
-            (StatusMetrics::read(cluster), StatusPartitionCounts::count(cluster, &image, &down))
+            (
+                StatusMetrics::read(cluster, lost),
+                StatusPartitionCounts::count(cluster, &image, &down),
+            )
         });
 
     Ok(ClusterStatus {

@@ -7,12 +7,14 @@
 
 use super::clients::ClientReader;
 use super::partitions::detail_view::PartitionDetailReader;
-use super::{ObservedClusterInfo, Observer, PolledBrokerStatus};
+use super::partitions::partition::ObservedPartition;
+use super::{HostEventDescription, ObservedClusterInfo, Observer, PolledBrokerStatus};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::{CausalEventId, QuorumNodeStatus};
+use kafkarium_engine::observe::{CausalEventId, PartitionElectionReason, QuorumNodeStatus};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{Measured, ViewRequest};
+use kafkarium_view::{Measured, TimelineEventKind, ViewRequest};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 impl Observer {
@@ -91,6 +93,47 @@ impl Observer {
             self.partitions.has_unlimited_min_isr = is_unlimited;
             self.refresh_min_isr(&Arc::clone(self.metadata.image()));
         }
+    }
+
+    /// Sets whether the count of lost records waits for the end of a leader's log.
+    pub fn set_awaits_log_end(&mut self, awaits_log_end: bool) {
+        self.ledger.awaits_log_end = awaits_log_end;
+    }
+
+    /// Reports that a new leader lacks these offsets below the earlier high watermark. So its
+    /// election was unclean, whatever the metadata has suggested.
+    pub fn report_election_loss(&mut self, id: PartitionId, leader: BrokerId, lost: Range<i64>) {
+        let revise = |partition: &mut ObservedPartition| {
+            let (election, reason) = partition.election.as_mut()?;
+            let was_clean = !matches!(
+                reason,
+                PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader
+            );
+            was_clean.then(|| {
+                *reason = PartitionElectionReason::Unclean;
+                (partition.name.clone(), election.event)
+            })
+        };
+
+        if let Some((name, election)) = self.update_partition(id, revise) {
+            let text = format!(
+                "{name} led by {leader}, elected out of sync: its log ends at {}, below the high \
+                 watermark {}",
+                lost.start, lost.end
+            );
+            self.record_host_event(HostEventDescription {
+                kind: TimelineEventKind::LeaderElected,
+                text,
+                broker: Some(leader),
+                cause: Some(election),
+                is_ongoing: false,
+            });
+            self.brokers.record_unclean_election();
+            self.elections.recount_as_unclean();
+        }
+
+        self.elections.record_loss(id, leader, lost, self.timeline.now_ms());
+        self.changes.record_state_change();
     }
 
     /// Sets how often high watermarks are requested.

@@ -12,6 +12,9 @@ pub(crate) struct ObservedLedger {
     report: Option<LedgerReport>,
     /// The losses of all producers, if the host has checked them. Only `lost` of its counts is set.
     audit: Option<LedgerReport>,
+    /// On an attached cluster: a leader has not returned the end of its log, which may lack
+    /// acknowledged records.
+    pub(crate) awaits_log_end: bool,
 }
 
 impl ObservedLedger {
@@ -20,7 +23,7 @@ impl ObservedLedger {
         report: Option<LedgerReport>,
         audit: Option<LedgerReport>,
     ) -> ObservedLedger {
-        ObservedLedger { report, audit }
+        ObservedLedger { report, audit, awaits_log_end: false }
     }
 
     pub(crate) fn report(&self) -> Option<&LedgerReport> {

@@ -6,16 +6,17 @@
 //!
 //! Not here: waiting for a condition (the host asks again).
 
-use super::Observer;
 use super::broker::ObservedBroker;
 use super::broker_resolver::BrokerResolver;
 use super::clients::ClientReader;
+use super::clients::shares::{self, ShareLagInput};
 use super::forecast::Forecaster;
+use super::{CommittedLog, Observer};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::config_table;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric,
-    PipelinePredicateDirection, ReplicaListKind,
+    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues,
+    OUTDATED_ISR_SESSION_TIMEOUTS, PartitionMetric, PipelinePredicateDirection, ReplicaListKind,
 };
 use kafkarium_command::{
     BrokerSelector, Command, CommandCompletionSource, CompletionCandidate, PartitionArg,
@@ -23,6 +24,7 @@ use kafkarium_command::{
 };
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_faults::FaultId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::ledger::lost_with_acks;
@@ -35,6 +37,12 @@ use std::sync::Arc;
 
 /// The maximum number of completions of one kind.
 const VALUES_MAX: usize = 200;
+
+/// Whether the metadata shows a partition as complete although its ISR lists a broker that is
+/// `down`.
+pub fn has_outdated_isr(state: &PartitionState, down: &[BrokerId]) -> bool {
+    !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id))
+}
 
 impl Observer {
     pub fn partition_id(&self, named: &PartitionArg) -> Option<PartitionId> {
@@ -84,6 +92,49 @@ impl Observer {
     /// The brokers that a BROKER argument means now. An error is a sentence.
     pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
         BrokerResolver::new(self).resolve_brokers(selector)
+    }
+
+    /// The replica from which the committed records of a partition can be read; `None` if none
+    /// runs.
+    pub fn committed_log(&self, partition: &PartitionArg) -> Option<CommittedLog> {
+        let has_process = |id| {
+            self.brokers.get(id).is_some_and(|broker| {
+                broker.state.is_responsive() || broker.state == BrokerState::Suspended
+            })
+        };
+        self.partitions.find(partition)?.committed_log(has_process)
+    }
+
+    /// Notes that the audit has caught up with the elections if `has_checked` returns true. That
+    /// gets the leader epoch of each partition.
+    pub fn confirm_audit(
+        &mut self,
+        has_checked: impl FnOnce(&dyn Fn(PartitionId) -> Option<i32>) -> bool,
+    ) {
+        let epoch_of = |id| Some(self.partitions.get(id)?.state.leader_epoch);
+        if self.elections.has_unaudited && has_checked(&epoch_of) {
+            self.elections.has_unaudited = false;
+            self.changes.record_state_change();
+        }
+    }
+
+    /// The lag of a share group, as the leaders and the coordinators report it.
+    fn add_share_lag(&self, group: &str, values: &mut GroupPredicateValues) {
+        let groups = self.coordinators.groups();
+        let (stored, reports) = shares::progress_reports(
+            self.coordinators.snapshots(),
+            &self.partitions,
+            self.brokers.liveness(),
+            group,
+        );
+        let offsets_of = |id| {
+            let partition = self.partitions.get(id)?;
+            let log = partition.last_leader.and_then(|leader| partition.replica_report(leader));
+            Some(log.map_or(0, |log| log.log_start)..partition.lag_end_offset()?)
+        };
+
+        let input = ShareLagInput { stored, reports, topics: groups.subscribed_topics(group) };
+        input.apply_to(values, self.metadata.image(), offsets_of);
     }
 
     /// The effect of a command now. `None`: none worth a mention.
@@ -193,6 +244,28 @@ impl ClusterPredicateValueSource for Observer {
         }
     }
 
+    fn why_losses_are_incomplete(&self) -> Option<&'static str> {
+        self.ledger.awaits_log_end.then_some("a leader has not returned the end of its log")
+    }
+
+    fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {
+        let session_ms = self.host.setup().cluster.broker_session_timeout_ms;
+        let is_long_down = |broker: &&ObservedBroker| {
+            (broker.state.is_dead() || broker.state == BrokerState::Suspended)
+                && self.timeline.now_ms()
+                    >= broker.since_ms + OUTDATED_ISR_SESSION_TIMEOUTS * session_ms
+        };
+        let down: Vec<_> = self.brokers.iter().filter(is_long_down).map(|one| one.id).collect();
+
+        // A broker that does not answer an attached console may still replicate.
+        if down.is_empty() || self.host.is_attached() {
+            return Vec::new();
+        }
+
+        let outdated = self.partitions.iter().filter(|one| has_outdated_isr(&one.state, &down));
+        outdated.map(|partition| (&*partition.name.topic, partition.name.partition)).collect()
+    }
+
     fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
         self.partitions.find(partition)?.state.leader
     }
@@ -220,6 +293,11 @@ impl ClusterPredicateValueSource for Observer {
         access: PipelinePredicateDirection,
         topic: &str,
     ) -> Option<Vec<String>> {
+        // No request shows who writes.
+        if self.host.is_attached() && access == PipelinePredicateDirection::Write {
+            return None;
+        }
+
         self.metadata.image().topic_by_name(topic)?;
         Some(self.pipeline_graph(0).applications_accessing(access, topic))
     }
@@ -232,7 +310,7 @@ impl ClusterPredicateValueSource for Observer {
         // Clients learn the end of a partition from its leader.
         let end = |topic: &str, partition| {
             let known = self.partitions.by_name(topic, partition)?;
-            known.reachable_leader(self.brokers.liveness()).and(known.high_watermark)
+            known.reachable_leader(self.brokers.liveness()).and(known.lag_end_offset())
         };
 
         let clients = ClientReader::new(self);
@@ -245,8 +323,11 @@ impl ClusterPredicateValueSource for Observer {
         self.coordinators
             .groups()
             .find_uncommitted(group, &self.partitions, self.clients.traffic())
-            .apply_to(&mut stats, !self.host.is_attached());
-        Some(stats.with_share_stats(clients.share_group_stats(group)))
+            .apply_to(&mut stats, true);
+        if stats.is_share_group && !self.host.is_attached() {
+            self.add_share_lag(group, &mut stats);
+        }
+        Some(GroupPredicateValues { share_stats: clients.share_group_stats(group), ..stats })
     }
 }
 

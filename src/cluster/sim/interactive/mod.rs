@@ -29,6 +29,7 @@ use crate::run::timeline::{SimMoment, SimTimeline};
 use crate::run::{SimPhase, SimRun};
 use crate::world::World;
 use kafkarium_base::time::Instant;
+use kafkarium_cluster::execute::LogCheckLimiter;
 use kafkarium_command::limits::{SIMULATED_BYTES, SIMULATED_TIME};
 use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
@@ -421,11 +422,15 @@ impl InteractiveSim {
         }
 
         let end = self.timeline.now() + RUN_UNTIL_MAX;
-        let is_reached = predicate.evaluate_on(self.timeline.world()).holds
-            || self.timeline.run_until(end, |world, _| predicate.evaluate_on(world).holds);
-        let seen = predicate.explain_on(self.timeline.world()).observed;
+        let mut limiter = LogCheckLimiter::default();
+        if !self.timeline.world().ends_wait(predicate, &mut limiter) {
+            self.timeline.run_until(end, |world, _| world.ends_wait(predicate, &mut limiter));
+        }
+
+        let result = self.timeline.world().check_predicate(predicate);
+        let seen = result.observed;
         let now = self.pause_at_current_time();
-        if is_reached {
+        if result.holds {
             return Reply::success(format!("{seen}. {now}."));
         }
         Reply::timed_out(format!("{predicate} is still false: {seen} ({now})"))

@@ -279,6 +279,9 @@ impl SimObserver {
         self.observer.set_ledger_report(world.ledger_report());
         self.observer.set_own_clients(world.own_clients());
         self.observer.set_audit_report(world.audited_losses().cloned());
+        self.observer.confirm_audit(|epoch_of| {
+            world.ack_audit().is_some_and(|audit| audit.has_checked_epochs(epoch_of))
+        });
         self.observer.take_deleted_topics();
     }
 

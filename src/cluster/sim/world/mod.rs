@@ -11,6 +11,7 @@ pub(crate) mod disk;
 mod event_targets;
 mod expiry;
 mod fault_effects;
+mod log_checks;
 mod membership;
 mod memory_limit;
 mod names;
@@ -33,10 +34,9 @@ use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
-use kafkarium_cluster::ack_audit::AuditedProducer;
+use kafkarium_cluster::ack_audit::{AckAudit, AuditedProducer};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::committed_events::CommittedEventFilter;
-use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::{
     Ctx, Effect, Input, LogReader, RequestKey, RequestToken, WriteAndEventSequences,
@@ -318,9 +318,9 @@ impl World {
         let Some(image) = self.newest_image().cloned() else { return };
         let Some(node) = self.nodes.values().next() else { return };
 
-        self.command_ledger.forget_compacted_records(|topic| {
-            topic_config(&image, &node.config.cluster, topic).cleanup_compact
-        });
+        let damaged = self.ack_audit().map(AckAudit::damaged_offsets).unwrap_or_default();
+        let may_be_compacted = damaged.compaction_test(&image, &node.config.cluster);
+        self.command_ledger.forget_compacted_records(may_be_compacted);
     }
 
     /// What became of the records of all clients; `None` if no client ever wrote.
@@ -848,6 +848,7 @@ impl World {
     /// Replaces the disk: logs and directory id are new.
     pub(crate) fn wipe_disk(&mut self, id: BrokerId) {
         self.kill_broker(id);
+        self.audit_wipe(id);
         let directory = DirectoryId(self.rng.uuid());
         let node = self.nodes.get_mut(&id).expect("a broker");
         node.disk.wipe();
@@ -864,6 +865,7 @@ impl World {
         let node = self.nodes.get_mut(&id).expect("a broker");
         if node.power == SimProcessState::On {
             node.power = SimProcessState::Suspended;
+            node.down_since = self.now;
             self.observe_faults();
         }
     }
@@ -903,6 +905,7 @@ impl World {
         }
 
         node.power = SimProcessState::Off;
+        node.down_since = self.now;
         node.last_exit = exit;
         node.last_image = node.broker.take().map(|broker| Arc::clone(broker.metadata_image()));
         node.deferred.clear();

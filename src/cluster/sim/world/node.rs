@@ -48,7 +48,9 @@ pub struct SimBroker {
     /// Counts its starts: events for an earlier start do not reach it.
     pub incarnation: u32,
     /// When it started last.
-    pub(super) started_at: Instant,
+    pub(crate) started_at: Instant,
+    /// When it was last suspended or has last ended.
+    pub(crate) down_since: Instant,
     /// How many of its last runs were short, in a row.
     pub(super) short_runs: u32,
     /// How often it may have lost writes: it may lack records in ISRs that it joined before.
@@ -109,6 +111,7 @@ impl SimBroker {
             disk,
             incarnation: 0,
             started_at: Instant::ZERO,
+            down_since: Instant::ZERO,
             short_runs: 0,
             power_losses: 0,
             has_lost_records: false,

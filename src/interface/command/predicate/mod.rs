@@ -6,9 +6,11 @@
 //!
 //! Not here: waiting, and the source of the values.
 
+mod record_count;
 mod sentence;
 mod syntax;
 
+pub use record_count::RecordCount;
 pub(crate) use syntax::COMPARISONS;
 
 use super::values::{PartitionArg, join_ids, join_ids_or_none};
@@ -20,6 +22,10 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;
 use std::fmt;
+
+/// An ISR counts as incomplete once a member has been down for this many session timeouts. A
+/// controller removes it sooner, so this matters only while there is none.
+pub const OUTDATED_ISR_SESSION_TIMEOUTS: u64 = 2;
 
 /// How two numbers are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,7 +57,7 @@ impl ComparisonOp {
     ];
 
     /// Whether it holds for `least` and for every higher number.
-    fn holds_from(self, least: i64, right: i64) -> bool {
+    fn holds_from<T: PartialOrd>(self, least: T, right: T) -> bool {
         match self {
             ComparisonOp::Greater | ComparisonOp::NotEqual => least > right,
             ComparisonOp::AtLeast => least >= right,
@@ -248,9 +254,9 @@ pub struct GroupPredicateValues {
     pub generation: Option<i32>,
     /// See [`GroupMetric::Lag`]; `None` if it has committed nothing.
     pub lag: Option<i64>,
-    /// The subscribed partitions with records and no committed offset, which the lag leaves out.
+    /// The subscribed partitions with records that the lag leaves out, which makes it a lower
+    /// bound. They have no committed offset, or for a share group no report.
     pub uncommitted: Vec<PartitionArg>,
-    /// Whether a condition has to hold for every higher lag too, because of those partitions.
     pub is_lag_lower_bound: bool,
     pub committed: Vec<(PartitionArg, i64)>,
     pub is_share_group: bool,
@@ -268,28 +274,19 @@ impl GroupPredicateValues {
     ) -> PredicateResult {
         let (holds, lag) = match self.lag {
             None => (false, "unknown".to_owned()),
-            Some(lag) if self.is_lag_lower_bound => {
-                (comparison.holds_from(lag, value), format!("at least {lag}"))
-            }
-            Some(lag) => (comparison.holds(&lag, &value), lag.to_string()),
+            Some(lag) => (comparison.holds_from(lag, value), format!("at least {lag}")),
         };
 
         let count = format_counted_noun(self.uncommitted.len(), "partition");
         let names = self.uncommitted.iter().map(|name| (name.topic.as_str(), name.partition));
         let names = describe_counted_partitions(names.collect());
-        let observed = format!(
-            "lag {group} is {lag}, and the group has no committed offset in {count} with records{names}"
-        );
+        let gap = if self.is_share_group {
+            "no broker reports the group's progress"
+        } else {
+            "the group has no committed offset"
+        };
+        let observed = format!("lag {group} is {lag}, and {gap} in {count} with records{names}");
         PredicateResult { holds, observed }
-    }
-
-    /// Adds the counts of a share group, whose lag is the number of unacknowledged records.
-    #[must_use]
-    pub fn with_share_stats(self, share_stats: Option<ShareRecordCounts>) -> GroupPredicateValues {
-        let lag = share_stats
-            .map(|share_stats| share_stats.available + share_stats.acquired)
-            .or(self.lag);
-        GroupPredicateValues { lag, share_stats, ..self }
     }
 }
 
@@ -450,6 +447,16 @@ pub trait ClusterPredicateValueSource {
     /// What keeps this cluster from counting lost records, other than a lack of records.
     fn why_losses_are_unknown(&self) -> Option<&'static str> {
         None
+    }
+
+    /// Why there may be more lost records than [`Self::cluster_metric`] returns.
+    fn why_losses_are_incomplete(&self) -> Option<&'static str> {
+        None
+    }
+    /// The partitions that are not under-replicated by the metadata, but whose ISR lists a broker
+    /// that has been down for [`OUTDATED_ISR_SESSION_TIMEOUTS`].
+    fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {
+        Vec::new()
     }
 
     /// The leader that the metadata names, also if it does not answer.
@@ -765,9 +772,8 @@ impl ClusterPredicate {
             }
             ClusterPredicate::Requests(of) => of.evaluate(source.request_count(&of.client, of.api)),
             ClusterPredicate::ClusterMetric { count, comparison, value } => {
-                let observed = source.cluster_metric(*count);
-                let holds = |observed: &u64| comparison.holds(observed, value);
-                build_result(count.name().to_owned(), observed, holds, ToString::to_string)
+                let observed = RecordCount::read(*count, source);
+                record_count::compare(*count, *comparison, *value, observed)
             }
         }
     }
@@ -781,7 +787,12 @@ impl ClusterPredicate {
         if !result.holds
             && let ClusterPredicate::ClusterMetric { count, .. } = self
         {
-            result.observed += &describe_counted_partitions(source.counted_partitions(*count));
+            let mut partitions = source.counted_partitions(*count);
+            if *count == ClusterMetric::UnderReplicated {
+                partitions.extend(source.partitions_with_outdated_isr());
+            }
+            result.observed += &describe_counted_partitions(partitions);
+
             if source.cluster_metric(*count).is_none()
                 && let Some(reason) = why_loss_is_unknown(*count)
             {

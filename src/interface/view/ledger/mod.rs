@@ -13,16 +13,19 @@
 //! Not here: the reason for a loss (the observer knows elections and power failures), and any I/O.
 
 mod audit;
+mod log_tail;
 pub mod position_tracker;
 mod processed;
 mod range_set;
 
 pub use audit::RecordAudit;
+pub use log_tail::ExpectedLogTail;
 pub use processed::{ProcessedRecords, ReprocessedByGroup};
 
 use crate::LedgerView;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
+use kafkarium_protocol::records::Record;
 use range_set::RangeSet;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -93,6 +96,17 @@ pub struct OwnLosses {
     pub acks_all: u64,
 }
 
+impl OwnLosses {
+    /// Those with an `acks`. No broker acknowledges a record with `acks=0`.
+    pub fn with_acks(self, acks: Acks) -> u64 {
+        match acks {
+            Acks::None => 0,
+            Acks::Leader => self.acks_1,
+            Acks::All => self.acks_all,
+        }
+    }
+}
+
 /// The lost records of this program's producers with an `acks`, by the ledger or by the audit of
 /// the brokers, whichever has found more. `None` if neither has a count.
 pub fn lost_with_acks(
@@ -100,12 +114,10 @@ pub fn lost_with_acks(
     ledger: Option<&LedgerReport>,
     audit: Option<&LedgerReport>,
 ) -> Option<u64> {
-    let audited = audit.and_then(|audit| audit.own_losses).and_then(|losses| match acks {
-        // No broker acknowledges these records.
+    let audited = match acks {
         Acks::None => None,
-        Acks::Leader => Some(losses.acks_1),
-        Acks::All => Some(losses.acks_all),
-    });
+        _ => audit.and_then(|audit| audit.own_losses).map(|losses| losses.with_acks(acks)),
+    };
     ledger.map(|ledger| ledger.lost_with(acks)).max(audited)
 }
 
@@ -138,7 +150,7 @@ pub struct LedgerReport {
 impl LedgerReport {
     /// The lost records of the producers with an `acks`. With `acks=0` these are all that are not
     /// found so far.
-    fn lost_with(&self, acks: Acks) -> u64 {
+    pub fn lost_with(&self, acks: Acks) -> u64 {
         match acks {
             Acks::None => self.counts.unacked_sent.saturating_sub(self.counts.unacked_found),
             Acks::Leader => self.lost_with_acks_1,
@@ -208,6 +220,18 @@ struct PartitionLedger {
     unread: BTreeMap<i64, LedgerTag>,
     /// The highest number read of each load.
     newest: BTreeMap<WorkloadId, u64>,
+    /// The leader epoch of the last record in `window`.
+    leader_epoch: Option<i32>,
+}
+
+/// How far the ledger has read a partition.
+#[derive(Debug, Clone)]
+pub struct LedgerReadPosition {
+    pub partition: TopicPartition,
+    /// The offset after the last record that it has read.
+    pub offset: i64,
+    /// The leader epoch of that record; `None` before the first one.
+    pub leader_epoch: Option<i32>,
 }
 
 /// Tracks the records of our own producers from acknowledgement to read, and counts the lost,
@@ -321,6 +345,35 @@ impl Ledger {
         }
     }
 
+    /// How far it has read each partition.
+    pub fn read_positions(&self) -> Vec<LedgerReadPosition> {
+        let position = |(partition, tracked): (&TopicPartition, &PartitionLedger)| {
+            let offset = tracked.window.back().map(|(last, _)| last + 1).or(tracked.from)?;
+            let leader_epoch = tracked.leader_epoch;
+            Some(LedgerReadPosition { partition: partition.clone(), offset, leader_epoch })
+        };
+        self.partitions.iter().filter_map(position).collect()
+    }
+
+    /// A record of any producer was read, from a batch of this leader epoch.
+    pub fn on_record_read(
+        &mut self,
+        partition: &TopicPartition,
+        leader_epoch: i32,
+        record: &Record,
+    ) {
+        let header = record.headers.iter().find(|(name, _)| name == TAG_HEADER);
+        let tag = header.and_then(|(_, value)| LedgerTag::parse(value.as_ref()?));
+        self.on_read(partition, record.offset, tag);
+
+        // A second reader can be behind the first one.
+        if let Some(tracked) = self.partitions.get_mut(partition)
+            && tracked.window.back().is_some_and(|(last, _)| *last == record.offset)
+        {
+            tracked.leader_epoch = Some(leader_epoch);
+        }
+    }
+
     /// A record was read. Records without a tag of ours are reported too: they show which offsets
     /// were reused.
     pub(crate) fn on_read(
@@ -391,11 +444,14 @@ impl Ledger {
 
     /// Takes back the losses that compaction explains: it leaves gaps, whereas a truncated log
     /// gives the offsets to other records. The host calls this before it reports the counts.
-    pub fn forget_compacted_records(&mut self, is_compacted: impl Fn(&str) -> bool) {
-        let mut compacted: BTreeMap<String, bool> = BTreeMap::new();
+    /// `may_be_compacted` gets the partition and the offset of each.
+    pub fn forget_compacted_records(
+        &mut self,
+        mut may_be_compacted: impl FnMut(&TopicPartition, i64) -> bool,
+    ) {
         for tag in std::mem::take(&mut self.lost_in_gaps) {
-            let Some((TopicPartition { topic, .. }, _)) = self.lost.get(&tag) else { continue };
-            if *compacted.entry(topic.clone()).or_insert_with(|| is_compacted(topic)) {
+            let Some((partition, offset)) = self.lost.get(&tag) else { continue };
+            if may_be_compacted(partition, *offset) {
                 self.lost.remove(&tag);
                 self.counts.lost -= 1;
             } else {
@@ -648,10 +704,10 @@ mod tests {
         ledger.on_acked(tag(5), &partition(), 4);
         ledger.on_acked(tag(6), &partition(), 5);
 
-        ledger.forget_compacted_records(|topic| topic != "orders");
+        ledger.forget_compacted_records(|partition, _| partition.topic != "orders");
         assert_eq!(ledger.counts().lost, 6);
 
-        ledger.forget_compacted_records(|topic| topic == "orders");
+        ledger.forget_compacted_records(|partition, _| partition.topic == "orders");
         let loss = ledger.report().lost.expect("two offsets have other records");
         assert_eq!((loss.count, loss.first_offset, loss.last_offset), (2, 2, 5));
         assert!(ledger.lost_in_gaps.is_empty());

@@ -6,7 +6,7 @@
 //!
 //! Not here: the ledger's conclusions, and the consumer.
 
-use super::{Ledger, LedgerTag, TAG_HEADER};
+use super::Ledger;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
 use std::collections::BTreeMap;
@@ -34,9 +34,7 @@ impl LedgerConsumerPositionTracker {
     /// Records that were read, in order within each partition.
     pub fn on_records(&mut self, ledger: &mut Ledger, records: &[ConsumerRecord]) {
         for read in records {
-            let header = read.record.headers.iter().find(|(name, _)| name == TAG_HEADER);
-            let tag = header.and_then(|(_, value)| LedgerTag::parse(value.as_ref()?));
-            ledger.on_read(&read.partition, read.record.offset, tag);
+            ledger.on_record_read(&read.partition, read.leader_epoch, &read.record);
         }
     }
 
@@ -91,7 +89,7 @@ impl LedgerConsumerPositionTracker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::WorkloadId;
+    use crate::ledger::{LedgerTag, TAG_HEADER, WorkloadId};
     use bytes::Bytes;
     use kafkarium_command::Acks;
     use kafkarium_protocol::records::Record;

@@ -7,11 +7,14 @@ use super::super::partition::{LivenessByBroker, ObservedPartition};
 use super::coordinator_snapshots::CoordinatorSnapshots;
 use crate::observation::partition::{BrokerAvailability, liveness_of};
 use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
-use kafkarium_command::predicate::ShareRecordCounts;
-use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_command::PartitionArg;
+use kafkarium_command::predicate::{GroupPredicateValues, ShareRecordCounts};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{PartitionName, SharePartitionView};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// The partitions that a share group reads, by name.
 pub(super) fn share_partitions(
@@ -50,36 +53,94 @@ pub(crate) fn share_partition_lags(
     liveness: &LivenessByBroker,
     group: &str,
 ) -> Vec<SharePartitionLag> {
-    let mut lags = BTreeMap::new();
+    let (stored, reports) = progress_reports(coordinated, partitions, liveness, group);
+    let input = ShareLagInput { stored, reports, topics: BTreeSet::new() };
 
+    let lags = input.lags(|id| partitions.get(id)?.high_watermark).into_iter();
+    let named = lags.filter_map(|(id, (offsets, lag))| {
+        let name = partitions.get(id)?.name.clone();
+        Some(SharePartitionLag { name, start: offsets.start, end: offsets.end, lag })
+    });
+
+    let mut all: Vec<_> = named.collect();
+    all.sort_by(|left, right| left.name.cmp(&right.name));
+    all
+}
+
+/// What the brokers know of the progress of one share group.
+#[derive(Debug)]
+pub struct ShareLagInput<'a> {
+    /// From its running coordinators.
+    pub stored: Vec<&'a SharePartitionProgressSnapshot>,
+    /// From the running leaders of its partitions.
+    pub reports: Vec<&'a SharePartitionSnapshot>,
+    /// The topics to which its members subscribe.
+    pub topics: BTreeSet<&'a str>,
+}
+
+impl ShareLagInput<'_> {
+    /// For each reported partition: from the start offset to the end, and the lag.
+    fn lags(
+        &self,
+        end_of: impl Fn(PartitionId) -> Option<i64>,
+    ) -> BTreeMap<PartitionId, (Range<i64>, u64)> {
+        let mut lags = BTreeMap::new();
+        for progress in &self.stored {
+            let Some(end) = end_of(progress.partition) else { continue };
+            let lag = u64::try_from(end - progress.start - progress.finished).unwrap_or(0);
+            lags.insert(progress.partition, (progress.start..end, lag));
+        }
+
+        // The report of a leader replaces the stored progress.
+        for report in &self.reports {
+            let end = end_of(report.partition);
+            let offsets = report.start..share_end_offset(report, end);
+            lags.insert(report.partition, (offsets, unfinished_record_count(report, end)));
+        }
+        lags
+    }
+
+    /// Sets the lag for conditions, and the partitions with records that it leaves out.
+    /// `offsets_of` returns the readable offsets of a partition, if they are known.
+    pub fn apply_to(
+        self,
+        values: &mut GroupPredicateValues,
+        image: &MetadataImage,
+        offsets_of: impl Fn(PartitionId) -> Option<Range<i64>>,
+    ) {
+        let lags = self.lags(|id| Some(offsets_of(id)?.end));
+        let sum = lags.values().map(|(_, lag)| *lag).reduce(u64::saturating_add);
+        values.lag = sum.and_then(|sum| i64::try_from(sum).ok());
+
+        // A group without members subscribes to nothing, but still has its progress.
+        let subscribed = self.topics.iter().filter_map(|name| image.topic_ids.get(*name).copied());
+        let topics: BTreeSet<_> = subscribed.chain(lags.keys().map(|id| id.topic)).collect();
+        for topic in topics.iter().filter_map(|id| image.topics.get(id)) {
+            for &partition in topic.partitions.keys() {
+                let id = PartitionId::new(topic.id, partition);
+                if !lags.contains_key(&id) && offsets_of(id).is_none_or(|all| !all.is_empty()) {
+                    values.uncommitted.push(PartitionArg { topic: topic.name.clone(), partition });
+                }
+            }
+        }
+    }
+}
+
+/// The progress of a share group as its running coordinators have stored it, and as the current
+/// leaders report it.
+pub(crate) fn progress_reports<'a>(
+    coordinated: &'a CoordinatorSnapshots,
+    partitions: &'a ObservedPartitions,
+    liveness: &'a LivenessByBroker,
+    group: &'a str,
+) -> (Vec<&'a SharePartitionProgressSnapshot>, Vec<&'a SharePartitionSnapshot>) {
     let is_up =
         |broker: BrokerId| matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. });
-    let stored = coordinated
-        .stored_shares
-        .iter()
-        .filter(|(broker, _)| is_up(**broker))
-        .flat_map(|(_, all)| all.iter());
-    for progress in stored.filter(|progress| *progress.group == *group) {
-        let Some(partition) = partitions.get(progress.partition) else { continue };
-        let Some(end) = partition.high_watermark else { continue };
-        let lag = u64::try_from(end - progress.start - progress.finished).unwrap_or(0);
-        lags.insert(
-            &partition.name,
-            SharePartitionLag { name: partition.name.clone(), start: progress.start, end, lag },
-        );
-    }
+    let running = coordinated.stored_shares.iter().filter(|(broker, _)| is_up(**broker));
+    let stored = running.flat_map(|(_, all)| all.iter()).filter(|one| *one.group == *group);
 
-    // The report of a leader replaces the stored progress.
-    for (report, partition) in leader_reports(coordinated, partitions, liveness, group) {
-        let end = share_end_offset(report, partition.high_watermark);
-        let lag = unfinished_record_count(report, partition.high_watermark);
-        lags.insert(
-            &partition.name,
-            SharePartitionLag { name: partition.name.clone(), start: report.start, end, lag },
-        );
-    }
-
-    lags.into_values().collect()
+    let reports = leader_reports(coordinated, partitions, liveness, group);
+    (stored.collect(), reports.map(|(report, _)| report).collect())
 }
 
 /// The reports of the current leaders about a share group.
@@ -168,7 +229,7 @@ pub fn to_share_partition(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_protocol::ids::{PartitionId, TopicId};
+    use kafkarium_protocol::ids::TopicId;
     use std::sync::Arc;
 
     #[test]

@@ -8,15 +8,29 @@
 //!
 //! Not here: the high watermark of the present leader (`partition`).
 
+use super::partition::ObservedPartition;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// How many leader epochs are kept before the newest.
 const EARLIER_EPOCHS_MAX: usize = 16;
 
+/// The committed records of one replica.
+#[derive(Debug, Clone)]
+pub struct CommittedLog {
+    pub broker: BrokerId,
+    pub partition: PartitionId,
+    /// From the log start offset to the end of what any leader has committed.
+    pub offsets: Range<i64>,
+    /// The leader epochs with their first offsets, the oldest first.
+    pub epochs: Vec<(i32, i64)>,
+}
+
 /// For each of the last leader epochs, the offset below which a log with that epoch is committed.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct CommittedEpochs {
+pub struct CommittedEpochs {
     /// It changes with every commit, and so needs no allocation.
     newest: Option<(i32, i64)>,
     /// The oldest first. Recorded states share them.
@@ -37,7 +51,7 @@ impl CommittedEpochs {
     }
 
     /// Notes that the log of the leader of an epoch is committed below an offset.
-    pub(super) fn record(&mut self, epoch: i32, end: i64) {
+    pub fn record(&mut self, epoch: i32, end: i64) {
         if end <= self.end_of(epoch) {
             return;
         }
@@ -61,15 +75,48 @@ impl CommittedEpochs {
     }
 
     /// The offset below which the records of a log with these epochs are committed.
-    pub(super) fn end_in_log(&self, epochs: &[(i32, i64)], log_end: i64) -> i64 {
+    pub fn end_in_log(&self, epochs: &[(i32, i64)], log_end: i64) -> i64 {
         let ends = epoch_ends(epochs, log_end).map(|(epoch, end)| end.min(self.end_of(epoch)));
         ends.max().unwrap_or(0)
+    }
+
+    /// The last high watermark in the newest epoch.
+    pub fn newest_end(&self) -> i64 {
+        self.newest.map_or(0, |(_, end)| end)
     }
 
     fn end_of(&self, epoch: i32) -> i64 {
         let earlier = self.earlier.iter().flat_map(|earlier| earlier.iter().rev());
         let found = self.newest.iter().chain(earlier).find(|(known, _)| *known == epoch);
         found.map_or(0, |(_, end)| *end)
+    }
+}
+
+impl ObservedPartition {
+    /// The offset at which the lag of a group ends: the last high watermark, or what earlier
+    /// leaders have committed in the leader's log if that is more.
+    pub(crate) fn lag_end_offset(&self) -> Option<i64> {
+        let committed = self.state.leader.map_or(0, |leader| self.committed_end(leader));
+        Some(self.high_watermark?.max(committed))
+    }
+
+    /// The replica of the leader if that is among `readable`, or else the one of them with the most
+    /// committed records.
+    pub(crate) fn committed_log(
+        &self,
+        readable: impl Fn(BrokerId) -> bool,
+    ) -> Option<CommittedLog> {
+        let brokers = self.state.replicas.iter().copied().filter(|broker| readable(*broker));
+        let broker =
+            brokers.max_by_key(|id| (Some(*id) == self.state.leader, self.committed_end(*id)))?;
+
+        let report = self.replica_report(broker)?;
+        Some(CommittedLog {
+            broker,
+            partition: self.id,
+            offsets: report.log_start..self.committed_end(broker),
+            epochs: report.epochs.as_deref().cloned().unwrap_or_default(),
+        })
     }
 }
 

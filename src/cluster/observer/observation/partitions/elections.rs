@@ -4,6 +4,7 @@
 //! Not here: the leader of a partition (`partition`).
 
 use super::ObservedPartitions;
+pub use super::commits::{CommittedEpochs, CommittedLog};
 use super::failover_counts::{count_election, count_isr_change};
 use kafkarium_engine::observe::{PartitionElectionReason, ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
@@ -11,6 +12,7 @@ use kafkarium_view::UncleanElection;
 use kafkarium_view::cluster_api::FailoverCounts;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// How long an unclean election without a known loss is reported, in milliseconds.
 const UNCLEAN_WITHOUT_LOSS_MS: u64 = 30_000;
@@ -39,6 +41,8 @@ pub(crate) struct ObservedElections {
     uncommitted: BTreeMap<PartitionId, u64>,
     unclean: BTreeMap<PartitionId, ObservedUncleanElection>,
     counts: FailoverCounts,
+    /// The host has not checked the logs for lost records since the last election.
+    pub(crate) has_unaudited: bool,
 }
 
 impl ObservedElections {
@@ -55,6 +59,7 @@ impl ObservedElections {
             uncommitted: BTreeMap::new(),
             unclean: self.unclean.clone(),
             counts: self.counts,
+            has_unaudited: self.has_unaudited,
         }
     }
 
@@ -74,6 +79,27 @@ impl ObservedElections {
 
     pub(crate) fn count_election(&mut self, reason: PartitionElectionReason) {
         count_election(&mut self.counts, reason);
+        self.has_unaudited = true;
+    }
+
+    /// Corrects the counts for an election that has looked clean.
+    pub(crate) fn recount_as_unclean(&mut self) {
+        self.counts.clean_elections = self.counts.clean_elections.saturating_sub(1);
+        self.counts.unclean_elections += 1;
+    }
+
+    /// Records that the winner of an election lacks these committed offsets.
+    pub(crate) fn record_loss(
+        &mut self,
+        id: PartitionId,
+        leader: BrokerId,
+        lost: Range<i64>,
+        at_ms: u64,
+    ) {
+        self.record_unclean(id, leader, PartitionElectionReason::Unclean, lost.end, at_ms);
+        if let Some(election) = self.unclean.get_mut(&id) {
+            election.log_end = Some(lost.start);
+        }
     }
 
     pub(crate) fn count_isr_change(

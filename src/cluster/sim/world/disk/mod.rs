@@ -562,6 +562,11 @@ impl SimDisk {
         self.corrupt.insert((*id, batch.header.base_offset))
     }
 
+    /// The partition and the first offset of each damaged batch.
+    pub(crate) fn corrupted_batches(&self) -> impl Iterator<Item = (PartitionId, i64)> {
+        self.corrupt.iter().filter_map(|(log, offset)| Some((self.log(*log)?.partition, *offset)))
+    }
+
     fn check_readable(&self, log: LogId) -> Result<(), LogReadError> {
         match self.fault {
             Some(fault @ DiskFailureMode::Failing) => {

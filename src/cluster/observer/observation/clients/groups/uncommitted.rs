@@ -112,13 +112,12 @@ impl UncommittedPartitions {
         self.waiting.iter().map(|partition| partition.topic.as_str().into()).collect()
     }
 
-    /// Adds them to the values of conditions. Without `observes_fetches`, a consumer that has begun
-    /// at the end could never reach a lag of 0, so the lag counts as exact.
-    pub fn apply_to(self, values: &mut GroupPredicateValues, observes_fetches: bool) {
+    /// Adds them to the values of conditions.
+    pub fn apply_to(self, values: &mut GroupPredicateValues, is_lower_bound: bool) {
         if values.committed.is_empty() && self.waiting.is_empty() && self.has_begun_at_end {
             values.lag = Some(0);
         }
-        values.is_lag_lower_bound = observes_fetches && !self.waiting.is_empty();
+        values.is_lag_lower_bound = is_lower_bound && !self.waiting.is_empty();
         values.uncommitted = self.waiting;
     }
 }
@@ -142,7 +141,7 @@ impl ObservedGroups {
         let records_of = |topic: &str, number| {
             let partition = partitions.by_name(topic, number)?;
             let log = partition.last_leader.and_then(|leader| partition.replica_report(leader));
-            let offsets = log.zip(partition.high_watermark).map(|(log, end)| log.log_start..end);
+            let offsets = log.zip(partition.lag_end_offset()).map(|(log, end)| log.log_start..end);
             Some(ReadableRecords { partition: partition.id, offsets })
         };
         UncommittedPartitions::find(&known.snapshot, &self.subscriptions, || traffic, records_of)

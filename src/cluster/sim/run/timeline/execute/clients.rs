@@ -11,6 +11,7 @@ use crate::world::{World, wall_time};
 use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::StartOffset;
+use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, Entrance,
     LoadControlAction, ProduceRecordsCommandArgs, Reply,
@@ -287,7 +288,8 @@ impl SimTimeline {
         };
         let faults =
             world.faults.list(&world.links, world.now).into_iter().flat_map(|fault| fault.ids);
-        ClusterInventory::collect(world, workload, faults.collect())
+        let lost = world.count_in_logs(ClusterMetric::Lost).map_or(0, |lost| lost.count);
+        ClusterInventory::collect(world, workload, faults.collect(), lost)
     }
 }
 

@@ -15,10 +15,12 @@ use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::{
     AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
     ClusterCommandHost, CommandError, HostClients, HostFaults, HostIdentity, HostKind,
-    HostLifecycle, HostNodes, HostQueries, HostTime, ObservationTime,
+    HostLifecycle, HostNodes, HostQueries, HostTime, LogCheckLimiter, ObservationTime,
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
-use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
+use kafkarium_command::predicate::{
+    ClusterMetric, ClusterPredicateValueSource, PredicateResult, RecordCount,
+};
 use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, ElectCommand, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -166,6 +168,14 @@ impl HostQueries for SimTimeline {
         query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
     ) -> T {
         query(self.world())
+    }
+
+    fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
+        self.world().check_predicate(predicate)
+    }
+
+    fn count_in_logs(&mut self, metric: ClusterMetric) -> Option<RecordCount> {
+        self.world().count_in_logs(metric)
     }
 
     fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError> {
@@ -395,8 +405,9 @@ impl HostTime for SimTimeline {
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
-        advance_until(self, within_ms, |world| predicate.evaluate_on(world).holds);
-        predicate.explain_on(self.world())
+        let mut limiter = LogCheckLimiter::default();
+        advance_until(self, within_ms, |world| world.ends_wait(predicate, &mut limiter));
+        self.world().check_predicate(predicate)
     }
 
     fn sleep_unless_healed(&mut self, time: Duration, _heals: u64) -> bool {

@@ -229,7 +229,7 @@ pub(crate) fn awaits_election(world: &World, command: &Command) -> bool {
 fn advance_until(
     timeline: &mut SimTimeline,
     milliseconds: u64,
-    condition: impl Fn(&World) -> bool,
+    mut condition: impl FnMut(&World) -> bool,
 ) -> bool {
     let end = timeline.now().plus_millis(milliseconds);
     loop {

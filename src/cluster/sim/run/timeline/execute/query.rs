@@ -5,11 +5,12 @@
 //! `engine/group/offsets.rs`, `observer/pipelines`). The state of records comes from their
 //! consumers.
 
+use super::STARTUP_TIMEOUT_MS;
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric,
-    PipelinePredicateDirection, ReplicaListKind,
+    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues,
+    OUTDATED_ISR_SESSION_TIMEOUTS, PartitionMetric, PipelinePredicateDirection, ReplicaListKind,
 };
 use kafkarium_command::{BrokerSelector, CoordinatorLookup, PartitionArg, choose_coordinator};
 use kafkarium_engine::broker::Broker;
@@ -24,13 +25,16 @@ use kafkarium_engine::txn::TransactionCoordinators;
 use kafkarium_observer::observation::groups::{
     ReadableRecords, UncommittedPartitions, group_predicate_stats, group_state,
 };
-use kafkarium_observer::observation::{ClusterTime, shares};
+use kafkarium_observer::observation::shares::{self, ShareLagInput};
+use kafkarium_observer::observation::{ClusterTime, has_outdated_isr};
 use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
+use kafkarium_observer::subscriptions::topics_of_members;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::ledger::lost_with_acks;
 use kafkarium_view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
 use std::cell::LazyCell;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The metadata of the broker that has applied most of it; while none runs, what was known before.
@@ -176,15 +180,43 @@ pub(super) fn build_pipeline_graph(world: &World, requested: Option<&str>) -> Pi
     })
 }
 
+/// The offsets that a lag counts in the leader's log. They end at the high watermark, or at what
+/// earlier leaders have committed there if that is more.
+fn readable_offsets(world: &World, id: PartitionId) -> Option<Range<i64>> {
+    let leader = world.nodes.get(&newest_image(world)?.partition(id)?.leader?)?;
+    let scope =
+        BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
+    let replica = leader.broker.as_ref()?.replica_manager().snapshot(&scope).pop()?;
+
+    let commits = world.committed_epochs(id);
+    let committed = commits.map_or(0, |all| all.end_in_log(&replica.epochs, replica.log_end));
+    Some(replica.log_start..replica.high_watermark.max(committed))
+}
+
+/// Sets the lag of a share group, as the leaders and the coordinators report it.
+fn add_share_lag(world: &World, group: &GroupSnapshot, values: &mut GroupPredicateValues) {
+    let Some(image) = newest_image(world) else { return };
+    let serving = world.nodes.iter().filter(|(id, _)| is_serving(world, **id));
+    let brokers = serving.filter_map(|(_, node)| node.broker.as_ref());
+    let stored: Vec<_> = brokers.flat_map(Broker::stored_share_progress).collect();
+    let reports = share_leader_reports(world, &group.group);
+
+    let input = ShareLagInput {
+        stored: stored.iter().filter(|progress| progress.group == group.group).collect(),
+        reports: reports.iter().collect(),
+        topics: topics_of_members(group),
+    };
+    input.apply_to(values, image, |id| {
+        // Without a leader, the last high watermark counts.
+        readable_offsets(world, id).or_else(|| Some(0..world.committed_epochs(id)?.newest_end()))
+    });
+}
+
 fn find_uncommitted(world: &World, group: &GroupSnapshot) -> UncommittedPartitions {
     let records_of = |topic: &str, partition| {
         let name = PartitionArg { topic: topic.to_owned(), partition };
         let partition = resolve_partition_id(world, &name)?;
-        newest_image(world)?.partition(partition)?;
-
-        let [start, end] = [PartitionMetric::LogStartOffset, PartitionMetric::HighWatermark]
-            .map(|metric| world.partition_metric(metric, &name, None));
-        Some(ReadableRecords { partition, offsets: start.zip(end).map(|(start, end)| start..end) })
+        Some(ReadableRecords { partition, offsets: readable_offsets(world, partition) })
     };
 
     // A condition is evaluated after every event, and most need no copy of the traffic.
@@ -192,19 +224,22 @@ fn find_uncommitted(world: &World, group: &GroupSnapshot) -> UncommittedPartitio
     UncommittedPartitions::find(group, world.subscriptions(), || &*traffic, records_of)
 }
 
+/// The reports of the serving leaders about a share group.
+fn share_leader_reports(world: &World, group: &str) -> Vec<SharePartitionSnapshot> {
+    let leader_of = |id| serving_leader(world, newest_image(world)?.partition(id)?);
+
+    let mut reports = Vec::new();
+    for (id, node) in &world.nodes {
+        let all = node.broker.iter().flat_map(|broker| broker.share_partition_snapshots(group));
+        reports.extend(all.filter(|report| leader_of(report.partition) == Some(*id)));
+    }
+    reports
+}
+
 /// The partitions that a share group reads, as their leaders report them.
 fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> {
     let Some(image) = newest_image(world) else { return Vec::new() };
-    let brokers = world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
-    let snapshots = brokers.flat_map(|(id, broker)| {
-        broker.share_partition_snapshots(group).into_iter().map(move |one| (id, one))
-    });
-
-    let shared = |(id, one): (BrokerId, SharePartitionSnapshot)| {
-        if serving_leader(world, image.partition(one.partition)?) != Some(id) {
-            return None;
-        }
-
+    let shared = |one: SharePartitionSnapshot| {
         let topic = image.topics.get(&one.partition.topic)?;
         let partition =
             PartitionArg { topic: topic.name.clone(), partition: one.partition.partition };
@@ -215,7 +250,7 @@ fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> 
             world.partition_metric(PartitionMetric::HighWatermark, &partition, None),
         ))
     };
-    snapshots.filter_map(shared).collect()
+    share_leader_reports(world, group).into_iter().filter_map(shared).collect()
 }
 
 impl ClusterPredicateValueSource for World {
@@ -304,11 +339,16 @@ impl ClusterPredicateValueSource for World {
 
         let number = match metric {
             // A live cluster's `start` ends when the broker serves; here time is paused meanwhile,
-            // so one that starts counts.
+            // so one that starts counts for as long as a start can take.
             ClusterMetric::Alive => {
-                let is_alive =
-                    |state| matches!(state, Some(BrokerState::Running | BrokerState::Starting));
-                self.brokers().filter(|(id, _)| is_alive(broker_state(self, **id))).count()
+                let is_alive = |(id, node): &(&BrokerId, &SimBroker)| match broker_state(self, **id)
+                {
+                    Some(BrokerState::Starting) => {
+                        self.now < node.started_at.plus_millis(STARTUP_TIMEOUT_MS)
+                    }
+                    state => state == Some(BrokerState::Running),
+                };
+                self.brokers().filter(is_alive).count()
             }
             ClusterMetric::QuorumEpoch => {
                 let epochs = self
@@ -341,6 +381,23 @@ impl ClusterPredicateValueSource for World {
             ClusterMetric::Reordered => return Some(self.ledger_report()?.counts.reordered),
         };
         u64::try_from(number).ok()
+    }
+
+    fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {
+        let is_long_down = |node: &SimBroker| {
+            let limit_ms =
+                OUTDATED_ISR_SESSION_TIMEOUTS * node.config.cluster.broker_session_timeout_ms;
+            node.power != SimProcessState::On && self.now >= node.down_since.plus_millis(limit_ms)
+        };
+        let down = self.brokers().filter(|(_, node)| is_long_down(node)).map(|(id, _)| *id);
+        let down: Vec<BrokerId> = down.collect();
+        if down.is_empty() {
+            return Vec::new();
+        }
+
+        let partitions = newest_image(self).into_iter().flat_map(|image| image.partitions());
+        let outdated = partitions.filter(|(_, _, state)| has_outdated_isr(state, &down));
+        outdated.map(|(id, topic, _)| (topic.name.as_str(), id.partition)).collect()
     }
 
     fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
@@ -388,11 +445,15 @@ impl ClusterPredicateValueSource for World {
         let end = |topic: &str, partition| {
             let partition = PartitionArg { topic: topic.to_owned(), partition };
             self.leader(&partition)??;
-            self.partition_metric(PartitionMetric::HighWatermark, &partition, None)
+            Some(readable_offsets(self, resolve_partition_id(self, &partition)?)?.end)
         };
 
         let mut values = group_predicate_stats(&snapshot, group_state(&snapshot), end)?;
         find_uncommitted(self, &snapshot).apply_to(&mut values, true);
-        Some(values.with_share_stats(shares::sum_share_stats(&share_partition_views(self, name))))
+        if values.is_share_group {
+            add_share_lag(self, &snapshot, &mut values);
+            values.share_stats = shares::sum_share_stats(&share_partition_views(self, name));
+        }
+        Some(values)
     }
 }

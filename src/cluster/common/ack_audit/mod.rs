@@ -6,17 +6,25 @@
 //!
 //! Invariants: the memory is bounded. A broker checks `CHECK_BATCHES_MAX` batches at a time at
 //! most, in about `CHECK_BYTES_MAX` of its logs. Records that retention, compaction or the deletion
-//! of a topic has removed are not lost, and records of partitions without a leader are unknown.
+//! of a topic has removed are not lost.
 //!
-//! Not here: the program's own producers, whose ledger also finds duplicated and reordered records.
+//! Not here: the partitions for which no leader answers (`disks`), and the program's own producers,
+//! whose ledger also finds duplicated and reordered records.
+
+mod compaction;
+mod disks;
+
+use compaction::CompactedTopics;
+pub use compaction::{DamagedOffsets, compacted_end};
+pub use disks::{CheckedLosses, CorruptedBatches, DiskLogs};
 
 use kafka_protocol::messages::ProduceResponse;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
-use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
+use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::codec::Request;
@@ -208,9 +216,21 @@ struct PartitionAckAudit {
     /// The end of the leader's metadata at the first acknowledgement. If metadata this new lacks
     /// the partition, it was deleted.
     metadata_offset: i64,
+    /// The newest leader epoch whose log was compared with all batches of its time.
+    checked_epoch: i32,
+    /// The offset after the batches that were evicted, if there are any.
+    evicted_end: Option<i64>,
+    /// Some batches were evicted, expired or compacted, and may have been lost before that.
+    has_undecided_batches: bool,
 }
 
 impl PartitionAckAudit {
+    /// Forgets all results, except which batches were missing.
+    fn recheck_all(&mut self) {
+        self.missing_before.extend(&self.missing);
+        self.unchecked.extend(self.missing.drain(..).chain(self.present.drain(..)));
+    }
+
     fn len(&self) -> usize {
         self.unchecked.len() + self.present.len() + self.missing.len()
     }
@@ -242,13 +262,15 @@ impl PartitionAckAudit {
         }
     }
 
-    /// Applies the results for the first unchecked batches.
-    fn apply_results(&mut self, result: LeaderAckAuditReply) {
+    /// Applies the results for the first unchecked batches. Returns false if that has left some of
+    /// them unchecked, or has added further ones.
+    fn apply_results(&mut self, result: LeaderAckAuditReply) -> bool {
+        let unchecked_before = self.unchecked.len();
+        let result_count = result.statuses.len();
         if result.epoch > self.epoch {
             self.epoch = result.epoch;
             // Another leader may lack what the one before had, and have what that one lacked.
-            self.missing_before.extend(&self.missing);
-            self.unchecked.extend(self.missing.drain(..).chain(self.present.drain(..)));
+            self.recheck_all();
         }
 
         let mut postponed = Vec::new();
@@ -258,13 +280,14 @@ impl PartitionAckAudit {
                 status != AckedBatchStatus::Unchecked && self.missing_before.remove(&fingerprint);
             match status {
                 AckedBatchStatus::Unchecked => postponed.push(fingerprint),
-                AckedBatchStatus::Compacted if was_missing => self.missing.push(fingerprint),
-                AckedBatchStatus::Present | AckedBatchStatus::Compacted => {
-                    self.present.push_back(fingerprint)
-                }
+                AckedBatchStatus::Present => self.present.push_back(fingerprint),
                 AckedBatchStatus::Missing => self.missing.push(fingerprint),
-                AckedBatchStatus::Expired if was_missing => self.missing.push(fingerprint),
-                AckedBatchStatus::Expired => {}
+                _ if was_missing => self.missing.push(fingerprint),
+                AckedBatchStatus::Compacted => {
+                    self.has_undecided_batches = true;
+                    self.present.push_back(fingerprint);
+                }
+                AckedBatchStatus::Expired => self.has_undecided_batches = true,
             }
         }
         for fingerprint in postponed.into_iter().rev() {
@@ -275,6 +298,7 @@ impl PartitionAckAudit {
         if self.unchecked.len() <= CHECK_BATCHES_MAX {
             self.unchecked.shrink_to(CHECK_BATCHES_MAX);
         }
+        self.unchecked.len() + result_count <= unchecked_before
     }
 }
 
@@ -294,20 +318,33 @@ pub struct AckAudit {
     /// With more partitions than this, deleted ones are dropped. It is twice what was left, so the
     /// cost for each stays constant.
     prune_above: usize,
+    damaged: DamagedOffsets,
+    /// Some acknowledged batches were never tracked.
+    pub has_missed_acks: bool,
 }
 
 /// The progress of one check of all partitions, which takes several requests.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct AckAuditPass {
     /// The partitions whose leaders have not answered the last request. They get no further one.
     silent: BTreeSet<PartitionId>,
     /// The partitions whose leaders have answered at least once.
     responded: BTreeSet<PartitionId>,
+    /// The partitions whose last request had all unchecked batches.
+    requested_whole: BTreeSet<PartitionId>,
+    /// The partitions that need no further request. Later batches are left to the next pass, so a
+    /// pass also ends under a load.
+    finished: BTreeSet<PartitionId>,
 }
 
-/// Whether acknowledged records can be missing after an event: only a change of leaders loses some.
-pub fn is_leader_change(event: &EventKind) -> bool {
-    matches!(event, EventKind::BecameLeader { .. } | EventKind::BecameFollower { .. })
+/// Whether a leader can lack acknowledged records after an event.
+pub fn requires_audit(event: &EventKind) -> bool {
+    matches!(
+        event,
+        EventKind::BecameLeader { .. }
+            | EventKind::BecameFollower { .. }
+            | EventKind::LeadsWithLoss { .. }
+    )
 }
 
 /// The result for a batch.
@@ -343,8 +380,12 @@ impl AckAuditRequest {
     /// Looks for the batches in a broker's logs.
     pub fn check(&self, broker: &Broker, store: &dyn LogReader) -> AckAuditResponse {
         let mut bytes_left = CHECK_BYTES_MAX;
+        let mut compacted = CompactedTopics::of_broker(broker);
         let results = self.0.iter().filter_map(|(id, batches)| {
-            Some((*id, audit_partition_log(broker, store, *id, batches, &mut bytes_left)?))
+            let clean_end = compacted.compacted_end(broker, *id)?;
+            let reply =
+                audit_partition_log(broker, store, *id, clean_end, batches, &mut bytes_left);
+            Some((*id, reply?))
         });
         AckAuditResponse(results.collect())
     }
@@ -353,7 +394,49 @@ impl AckAuditRequest {
 impl AckAudit {
     /// An audit that keeps up to twice `tracked_max` batches.
     pub fn new(tracked_max: usize) -> AckAudit {
-        AckAudit { tracked_max, partitions: BTreeMap::new(), added_since_prune: 0, prune_above: 0 }
+        AckAudit {
+            tracked_max,
+            partitions: BTreeMap::new(),
+            added_since_prune: 0,
+            prune_above: 0,
+            damaged: DamagedOffsets::default(),
+            has_missed_acks: false,
+        }
+    }
+
+    /// Handles an event of a broker for which [`requires_audit`] is true.
+    pub fn on_event(&mut self, event: &EventKind) {
+        let EventKind::LeadsWithLoss { partition, from, until, .. } = *event else { return };
+        let Some(audit) = self.partitions.get_mut(&partition) else { return };
+        audit.recheck_all();
+
+        // Later records get the offsets after a lost end, and are not damaged.
+        let acked_end = audit.unchecked.iter().map(|batch| batch.last_offset() + 1).max();
+        let damaged = from..until.or(acked_end).unwrap_or(from);
+        let in_range = audit.unchecked.iter().filter(|batch| damaged.contains(&batch.base_offset));
+        audit.missing_before.extend(in_range);
+        self.damaged.insert(partition, damaged);
+    }
+
+    /// Takes the logs of a disk that is about to be wiped. The batches that retention has deleted
+    /// from them are not lost with the disk.
+    pub fn forget_expired(&mut self, logs: &[StoredLog]) {
+        for log in logs.iter().filter(|log| log.start_offset > 0) {
+            let Some(audit) = self.partitions.get_mut(&log.partition) else { continue };
+            let is_kept = |batch: &BatchOffsetsAndChecksum| batch.base_offset >= log.start_offset;
+            audit.present.retain(is_kept);
+            audit.unchecked.retain(|batch| is_kept(batch) || audit.missing_before.contains(batch));
+            audit.has_undecided_batches = true;
+        }
+    }
+
+    pub fn damaged_offsets(&self) -> DamagedOffsets {
+        self.damaged.clone()
+    }
+
+    /// Whether every partition was checked in the leader epoch that `epoch_of` returns for it.
+    pub fn has_checked_epochs(&self, epoch_of: &dyn Fn(PartitionId) -> Option<i32>) -> bool {
+        self.partitions.iter().all(|(id, audit)| epoch_of(*id) <= Some(audit.checked_epoch))
     }
 
     /// Whether no existing partition has an acknowledged record.
@@ -385,6 +468,7 @@ impl AckAudit {
 
         let new = || PartitionAckAudit {
             metadata_offset: image.end_offset,
+            checked_epoch: fingerprint.leader_epoch,
             ..PartitionAckAudit::default()
         };
         let audit = self.partitions.entry(id).or_insert_with(new);
@@ -404,19 +488,19 @@ impl AckAudit {
         self.added_since_prune = 0;
         self.evict_oldest_losses();
 
-        let tracked: usize = self.partitions.values().map(PartitionAckAudit::len).sum();
-        let excess = tracked.saturating_sub(self.tracked_max);
-        if excess == 0 {
-            return;
-        }
-
-        // Each partition gives up batches in proportion to its size.
-        for audit in self.partitions.values_mut() {
-            let share = (audit.len() * excess).div_ceil(tracked);
+        let limit = self.batch_limit_per_partition();
+        for audit in self.partitions.values_mut().filter(|audit| audit.len() > limit) {
+            let share = audit.len() - limit;
             let from_present = share.min(audit.present.len());
-            audit.present.drain(..from_present);
-
             let from_unchecked = (share - from_present).min(audit.unchecked.len());
+
+            let evicted =
+                audit.present.range(..from_present).chain(audit.unchecked.range(..from_unchecked));
+            let evicted_end = evicted.map(|batch| batch.last_offset() + 1).max();
+            audit.evicted_end = audit.evicted_end.max(evicted_end);
+            audit.has_undecided_batches = true;
+
+            audit.present.drain(..from_present);
             // A known loss stays for its check, because its eviction here would lower the count.
             let lost: Vec<_> = audit
                 .unchecked
@@ -425,6 +509,24 @@ impl AckAudit {
                 .collect();
             audit.unchecked.extend(lost);
         }
+    }
+
+    /// The most batches that a partition keeps, so that all stay within the limit. Only the largest
+    /// give up some, and each keeps one: a load elsewhere must not hide the loss of a quiet one.
+    fn batch_limit_per_partition(&self) -> usize {
+        let mut lengths: Vec<usize> =
+            self.partitions.values().map(PartitionAckAudit::len).collect();
+        lengths.sort_unstable();
+
+        let mut room = self.tracked_max;
+        for (index, length) in lengths.iter().enumerate() {
+            let equal_share = room / (lengths.len() - index);
+            if *length > equal_share {
+                return equal_share.max(1);
+            }
+            room -= length;
+        }
+        usize::MAX
     }
 
     /// Keeps only the count of the lost batches beyond half of the limit, so that new batches still
@@ -479,6 +581,9 @@ impl AckAudit {
         let mut requests: BTreeMap<BrokerId, AckAuditRequest> = BTreeMap::new();
         let mut batches_by_leader: BTreeMap<BrokerId, usize> = BTreeMap::new();
         for (id, audit) in &self.partitions {
+            if pass.finished.contains(id) {
+                continue;
+            }
             let Some(leader) = image.partition(*id).and_then(|state| state.leader) else {
                 continue;
             };
@@ -489,6 +594,9 @@ impl AckAudit {
             // A partition counts as silent from its request until the response.
             let needs_request = !batches.is_empty() || !pass.responded.contains(id);
             if needs_request && pass.silent.insert(*id) {
+                if batches.len() == audit.unchecked.len() {
+                    pass.requested_whole.insert(*id);
+                }
                 *requested += batches.len();
                 requests.entry(leader).or_default().0.push((*id, batches));
             }
@@ -506,8 +614,12 @@ impl AckAudit {
         for (id, result) in responses.into_iter().flat_map(|response| response.0) {
             pass.silent.remove(&id);
             pass.responded.insert(id);
-            if let Some(audit) = self.partitions.get_mut(&id) {
-                audit.apply_results(result);
+            let was_whole = pass.requested_whole.remove(&id);
+            let Some(audit) = self.partitions.get_mut(&id) else { continue };
+
+            if audit.apply_results(result) && was_whole {
+                audit.checked_epoch = audit.checked_epoch.max(audit.epoch);
+                pass.finished.insert(id);
             }
         }
         has_results
@@ -613,18 +725,25 @@ fn batch_at(
 }
 
 /// Looks for acknowledged batches in a broker's log; `None`: it is not the leader, or cannot read.
+/// `clean_end` is the [`compacted_end`].
 fn audit_partition_log(
     broker: &Broker,
     store: &dyn LogReader,
     id: PartitionId,
+    clean_end: i64,
     fingerprints: &[BatchOffsetsAndChecksum],
     bytes_left: &mut usize,
 ) -> Option<LeaderAckAuditReply> {
     let progress = broker.leader_log_cleanup_progress(id)?;
+    // Its successor has acknowledged these batches, so it only believes that it leads.
+    if fingerprints.iter().any(|batch| batch.leader_epoch > progress.leader_epoch) {
+        return None;
+    }
+
     let log = broker.replica_manager().partition_log(id)?;
     let statuses = find_batches(
         fingerprints,
-        log.start_offset()..compacted_end(broker, id)?,
+        log.start_offset()..clean_end,
         bytes_left,
         // A follower counts a gap in a compacted log to the epoch after it, so only the start of
         // its own epoch is exact.
@@ -632,20 +751,6 @@ fn audit_partition_log(
         |from, visit| store.scan_headers(progress.log, from, visit).is_ok(),
     )?;
     Some(LeaderAckAuditReply { epoch: progress.leader_epoch, statuses })
-}
-
-/// The offset below which compaction may have removed batches from a leader's log. As a follower it
-/// may have fetched a log that was compacted further than it has cleaned its own.
-pub fn compacted_end(broker: &Broker, id: PartitionId) -> Option<i64> {
-    let image = broker.metadata_image();
-    let is_compacted =
-        topic_config(image, &broker.config().cluster, &image.topics.get(&id.topic)?.name)
-            .cleanup_compact;
-    if is_compacted {
-        Some(broker.replica_manager().partition_log(id)?.end_offset())
-    } else {
-        Some(broker.leader_log_cleanup_progress(id)?.clean_end)
-    }
 }
 
 /// Looks for batches among the headers that `scan` visits from an offset on. `compacted` begins at
@@ -721,7 +826,7 @@ mod tests {
 
     const TRACKED_MAX: usize = 1_024;
 
-    fn fingerprint(base_offset: i64, crc: u32) -> BatchOffsetsAndChecksum {
+    pub(super) fn fingerprint(base_offset: i64, crc: u32) -> BatchOffsetsAndChecksum {
         BatchOffsetsAndChecksum { base_offset, last_delta: 9, crc, leader_epoch: 0, own_acks: None }
     }
 
@@ -736,7 +841,7 @@ mod tests {
     }
 
     /// Metadata with a single partition.
-    fn image_with(id: PartitionId, end_offset: i64) -> MetadataImage {
+    pub(super) fn image_with(id: PartitionId, end_offset: i64) -> MetadataImage {
         let partitions =
             [(id.partition, PartitionState::new(vec![BrokerId(1)], vec![BrokerId(1)]))].into();
         let topic = TopicImage { name: "orders".to_owned(), id: id.topic, partitions };
@@ -747,7 +852,7 @@ mod tests {
         }
     }
 
-    fn partition_of_topic(number: i64) -> PartitionId {
+    pub(super) fn partition_of_topic(number: i64) -> PartitionId {
         PartitionId::new(
             kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u64_pair(1, number.unsigned_abs())),
             0,
@@ -872,6 +977,39 @@ mod tests {
             partitions[&partition].unchecked.back(),
             Some(&fingerprint((2 * TRACKED_MAX as i64 + 9) * 10, 1))
         );
+    }
+
+    #[test]
+    fn a_load_evicts_no_batch_of_a_quiet_partition() {
+        let mut audit = AckAudit::new(TRACKED_MAX);
+        let [quiet, busy] = [1, 2].map(partition_of_topic);
+        let mut image = image_with(quiet, 1);
+        image.topics.extend(image_with(busy, 1).topics);
+
+        for (id, count) in [(quiet, 20), (busy, 10 * TRACKED_MAX as i64)] {
+            for number in 0..count {
+                audit.track_batch(id, fingerprint(number * 10, 1), Acks::All, &image);
+            }
+        }
+        audit.prune(&image);
+        assert_eq!([quiet, busy].map(|id| audit.partitions[&id].len()), [20, TRACKED_MAX - 20]);
+    }
+
+    #[test]
+    fn a_pass_ends_although_new_batches_keep_arriving() {
+        let mut audit = AckAudit::new(TRACKED_MAX);
+        let id = partition_of_topic(1);
+        let image = image_with(id, 1);
+        let mut pass = AckAuditPass::default();
+
+        audit.track_batch(id, fingerprint(0, 1), Acks::All, &image);
+        assert_eq!(audit.next_requests(&mut pass, &image).len(), 1);
+        audit.track_batch(id, fingerprint(10, 1), Acks::All, &image);
+        let reply = LeaderAckAuditReply { epoch: 0, statuses: vec![AckedBatchStatus::Present] };
+        audit.apply_responses(&mut pass, vec![AckAuditResponse(vec![(id, reply)])]);
+
+        assert!(audit.next_requests(&mut pass, &image).is_empty());
+        assert!(audit.has_checked_epochs(&|_| Some(0)) && !audit.has_checked_epochs(&|_| Some(1)));
     }
 
     #[test]

@@ -1,0 +1,355 @@
+//! Completes a pass of the audit for a condition. It decides the batches for which no leader has
+//! answered, by the offsets and leader epochs of the logs: all logs that have an epoch are the same
+//! up to its end (KIP-101). That needs no scan, and no running broker.
+//!
+//! A batch is lost if the log of the leader that the metadata names lacks it, whether or not that
+//! broker knows that it leads. Without a running leader, it is lost if no replica's disk has it.
+//!
+//! Invariant: these results hold for one check only, so they change only a copy of the audit.
+
+use super::{
+    AckAudit, AckAuditPass, AckedBatchStatus, BatchOffsetsAndChecksum, CompactedTopics,
+    DamagedOffsets, LeaderAckAuditReply, PartitionAckAudit, count_records,
+};
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_command::predicate::{ClusterMetric, RecordCount};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::io::LogReader;
+use kafkarium_engine::log::StoredLog;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::cluster_api::TopicLedger;
+use kafkarium_view::ledger::{LedgerReport, OwnLosses};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Why a count of records is a lower bound.
+const UNREADABLE_DISK: &str = "a disk cannot be read";
+const OLD_BATCHES_DROPPED: &str = "the audit has only the newest batches";
+
+/// The first offsets of the batches that a fault has damaged, on any replica. A broker finds such
+/// damage only when it reads the batch.
+pub type CorruptedBatches = BTreeSet<(PartitionId, i64)>;
+
+/// The logs on the disk of one broker.
+#[derive(Debug, Clone, Default)]
+pub struct DiskLogs {
+    logs: BTreeMap<PartitionId, StoredLog>,
+    unreadable: CorruptedBatches,
+    is_serving: bool,
+}
+
+impl DiskLogs {
+    /// The logs of an undamaged disk whose broker is down.
+    pub fn new(logs: impl IntoIterator<Item = StoredLog>) -> DiskLogs {
+        let logs = logs.into_iter().map(|log| (log.partition, log)).collect();
+        DiskLogs { logs, ..DiskLogs::default() }
+    }
+
+    /// Reads the logs of a store, and of their batches only the `corrupted` ones. `is_serving`:
+    /// its broker has finished its start, so it is a running leader where the metadata names it.
+    pub fn read(store: &dyn LogReader, corrupted: &CorruptedBatches, is_serving: bool) -> DiskLogs {
+        let disk = DiskLogs::new(StoredLog::read_all(store));
+        let is_unreadable = |(id, offset): &(PartitionId, i64)| {
+            disk.logs.get(id).is_some_and(|log| store.read(log.log, *offset, 1).is_err())
+        };
+        let unreadable = corrupted.iter().copied().filter(is_unreadable).collect();
+        DiskLogs { unreadable, is_serving, ..disk }
+    }
+
+    /// The result for a batch; `None` if the disk has it, but damaged.
+    fn status_of(
+        &self,
+        id: PartitionId,
+        batch: BatchOffsetsAndChecksum,
+        is_compacted: bool,
+    ) -> Option<AckedBatchStatus> {
+        let Some(log) = self.logs.get(&id) else { return Some(AckedBatchStatus::Missing) };
+        if batch.base_offset < log.start_offset {
+            return Some(AckedBatchStatus::Expired);
+        }
+        if batch.last_offset() >= log.end_offset {
+            return Some(AckedBatchStatus::Missing);
+        }
+
+        let epoch = log.epochs.iter().rfind(|(_, start)| *start <= batch.base_offset);
+        if epoch.is_some_and(|(epoch, _)| *epoch == batch.leader_epoch) {
+            let is_damaged = self.unreadable.contains(&(id, batch.base_offset));
+            return (!is_damaged).then_some(AckedBatchStatus::Present);
+        }
+
+        // A replica that has fetched a compacted log counts a gap to a neighbouring epoch.
+        let has_reached_epoch =
+            log.epochs.last().is_some_and(|(newest, _)| *newest >= batch.leader_epoch);
+        Some(if is_compacted && has_reached_epoch {
+            AckedBatchStatus::Compacted
+        } else {
+            AckedBatchStatus::Missing
+        })
+    }
+}
+
+/// The disks of the replicas of one partition.
+struct ReplicaDisks<'a> {
+    id: PartitionId,
+    leader_epoch: i32,
+    is_compacted: bool,
+    running_leader: Option<&'a DiskLogs>,
+    /// `None` for a disk that cannot be read.
+    all: Vec<Option<&'a DiskLogs>>,
+}
+
+impl ReplicaDisks<'_> {
+    fn status_of(&self, batch: BatchOffsetsAndChecksum) -> AckedBatchStatus {
+        // The metadata does not name the leader that has written it.
+        if batch.leader_epoch > self.leader_epoch {
+            return AckedBatchStatus::Present;
+        }
+
+        // A leader that finds a damaged batch hands the partition over.
+        let status_on = |disk: &DiskLogs| disk.status_of(self.id, batch, self.is_compacted);
+        if let Some(status) = self.running_leader.and_then(status_on) {
+            return status;
+        }
+
+        let mut statuses = self.all.iter().flatten().filter_map(|disk| status_on(disk));
+        match statuses.find(|status| *status != AckedBatchStatus::Missing) {
+            Some(status) => status,
+            None if self.all.iter().any(Option::is_none) => AckedBatchStatus::Unchecked,
+            None => AckedBatchStatus::Missing,
+        }
+    }
+}
+
+impl PartitionAckAudit {
+    /// Decides all batches again, by these disks.
+    fn decide_by_disks(
+        &mut self,
+        disks: &ReplicaDisks,
+        damaged: &DamagedOffsets,
+        has_leader_responded: bool,
+    ) {
+        self.recheck_all();
+
+        // Only another leader can bring a lost batch back, and not one that damage has removed.
+        let has_new_leader = disks.running_leader.is_some() && !has_leader_responded;
+        let status_of = |batch: &BatchOffsetsAndChecksum| {
+            let stays_lost = self.missing_before.contains(batch)
+                && (!has_new_leader || damaged.contains(disks.id, batch.base_offset));
+            if stays_lost { AckedBatchStatus::Missing } else { disks.status_of(*batch) }
+        };
+
+        let statuses = self.unchecked.iter().map(status_of).collect();
+        self.apply_results(LeaderAckAuditReply { epoch: self.epoch, statuses });
+    }
+}
+
+/// The result of a check of all acknowledged records.
+#[derive(Debug, Clone, Default)]
+pub struct CheckedLosses {
+    pub topics: Vec<TopicLedger>,
+    /// `None` if no producer of this program has an acknowledged record.
+    own: Option<OwnLosses>,
+    /// The records that only a disk which cannot be read may have.
+    unknown: u64,
+    own_unknown: OwnLosses,
+    /// A loss reaches back to batches that the audit no longer has.
+    has_older_losses: bool,
+    /// Every acknowledged batch was found present or missing.
+    is_exhaustive: bool,
+}
+
+impl CheckedLosses {
+    /// The value of `lost`, `lost-acks-1` or `lost-acks-all`; `None` if nothing was acknowledged.
+    ///
+    /// The `ledger` may know of losses that the audit has missed, but its reader is behind the
+    /// logs. So it counts only if the audit has gaps.
+    pub fn count(
+        &self,
+        metric: ClusterMetric,
+        ledger: Option<&LedgerReport>,
+    ) -> Option<RecordCount> {
+        let (audited, unknown, in_ledger) = match metric {
+            ClusterMetric::LostWithAcks(acks) => (
+                self.own.map(|own| own.with_acks(acks)),
+                self.own_unknown.with_acks(acks),
+                ledger.map(|ledger| ledger.lost_with(acks)),
+            ),
+            _ => (
+                self.topics.iter().map(|topic| topic.lost).reduce(u64::saturating_add),
+                self.unknown,
+                ledger.map(|ledger| ledger.counts.lost),
+            ),
+        };
+
+        let is_audit_enough = self.is_exhaustive && unknown == 0;
+        let count = if is_audit_enough { audited.or(in_ledger) } else { audited.max(in_ledger) }?;
+        let lower_bound_reason = if unknown > 0 {
+            Some(UNREADABLE_DISK)
+        } else if self.has_older_losses && audited > in_ledger.or(Some(0)) {
+            Some(OLD_BATCHES_DROPPED)
+        } else {
+            None
+        };
+        Some(RecordCount { count, lower_bound_reason })
+    }
+}
+
+impl AckAudit {
+    /// The partitions that a pass has not decided, or whose headers may hide damage.
+    fn undecided_partitions(
+        &self,
+        pass: &AckAuditPass,
+        corrupted: &CorruptedBatches,
+    ) -> Vec<PartitionId> {
+        let is_undecided = |id: &PartitionId| {
+            let mut damage = corrupted.range((*id, i64::MIN)..=(*id, i64::MAX));
+            !pass.finished.contains(id) || damage.next().is_some()
+        };
+        self.partitions.keys().copied().filter(is_undecided).collect()
+    }
+
+    /// The result of a pass that needs no disk; `None` if [`AckAudit::check_disks`] has to follow.
+    pub fn complete_result(
+        &self,
+        pass: &AckAuditPass,
+        image: &MetadataImage,
+        corrupted: &CorruptedBatches,
+    ) -> Option<CheckedLosses> {
+        self.undecided_partitions(pass, corrupted).is_empty().then(|| self.summarize(pass, image))
+    }
+
+    /// Decides what a pass has left open. `read_disk` is called once for each broker that is
+    /// needed, and returns `None` if its disk cannot be read.
+    pub fn check_disks(
+        mut self,
+        mut pass: AckAuditPass,
+        (image, config): (&MetadataImage, &ClusterConfig),
+        corrupted: &CorruptedBatches,
+        mut read_disk: impl FnMut(BrokerId) -> Option<DiskLogs>,
+    ) -> CheckedLosses {
+        let mut disks: BTreeMap<BrokerId, Option<DiskLogs>> = BTreeMap::new();
+        let mut compacted = CompactedTopics::new(image, config);
+        let mut unknown = 0;
+        let mut own_unknown = OwnLosses::default();
+
+        for id in self.undecided_partitions(&pass, corrupted) {
+            let has_leader_responded = !pass.responded.insert(id);
+            let (Some(state), Some(audit)) = (image.partition(id), self.partitions.get_mut(&id))
+            else {
+                continue;
+            };
+
+            for broker in &state.replicas {
+                disks.entry(*broker).or_insert_with(|| read_disk(*broker));
+            }
+            let disk_of = |broker: &BrokerId| disks.get(broker)?.as_ref();
+            let replicas = ReplicaDisks {
+                id,
+                leader_epoch: state.leader_epoch,
+                is_compacted: compacted.contains(id.topic),
+                running_leader: state.leader.as_ref().and_then(disk_of).filter(|of| of.is_serving),
+                all: state.replicas.iter().map(disk_of).collect(),
+            };
+            audit.decide_by_disks(&replicas, &self.damaged, has_leader_responded);
+
+            unknown += count_records(&audit.unchecked);
+            audit.unchecked.iter().for_each(|batch| batch.add_to(&mut own_unknown));
+        }
+        CheckedLosses { unknown, own_unknown, ..self.summarize(&pass, image) }
+    }
+
+    fn summarize(&self, pass: &AckAuditPass, image: &MetadataImage) -> CheckedLosses {
+        let has_older_losses = |audit: &PartitionAckAudit| {
+            let is_oldest = |batch: &BatchOffsetsAndChecksum| {
+                audit.evicted_end.is_some_and(|end| batch.base_offset <= end)
+            };
+            audit.missing.iter().any(is_oldest)
+        };
+
+        CheckedLosses {
+            topics: self.report(pass, image),
+            own: self.own_losses(pass),
+            has_older_losses: self.partitions.values().any(has_older_losses),
+            is_exhaustive: !self.has_missed_acks
+                && self.partitions.values().all(|audit| !audit.has_undecided_batches),
+            ..CheckedLosses::default()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{fingerprint, image_with, partition_of_topic};
+    use super::*;
+    use kafkarium_base::config::Timing;
+    use kafkarium_command::Acks;
+    use kafkarium_protocol::ids::LogId;
+    use std::sync::Arc;
+
+    /// A disk whose log ends at `end_offset`.
+    fn disk(end_offset: i64, epochs: &[(i32, i64)], is_serving: bool) -> Option<DiskLogs> {
+        let partition = partition_of_topic(1);
+        let log = StoredLog {
+            log: LogId(1),
+            partition,
+            start_offset: 0,
+            end_offset,
+            epochs: epochs.into(),
+        };
+        Some(DiskLogs { is_serving, ..DiskLogs::new([log]) })
+    }
+
+    /// The lost ones of 30 records of epoch 0 on brokers 1 and 2, and whether that is exact. The
+    /// metadata names 1 as the leader.
+    fn lost(disks: [Option<DiskLogs>; 2]) -> (u64, bool) {
+        let id = partition_of_topic(1);
+        let mut image = image_with(id, 1);
+        let topic = Arc::make_mut(image.topics.get_mut(&id.topic).expect("a topic"));
+        topic.partitions.get_mut(&0).expect("a partition").replicas.push(BrokerId(2));
+
+        let mut audit = AckAudit::new(100);
+        for offset in [0, 10, 20] {
+            audit.track_batch(id, fingerprint(offset, 1), Acks::Leader, &image);
+        }
+        let config = ClusterConfig::for_timing(Timing::Kafka, "", 1);
+        let read_disk = |broker: BrokerId| disks[broker.0 as usize - 1].clone();
+        let losses = audit.check_disks(
+            AckAuditPass::default(),
+            (&image, &config),
+            &CorruptedBatches::new(),
+            read_disk,
+        );
+
+        let count = losses.count(ClusterMetric::Lost, None).expect("records were acknowledged");
+        (count.count, count.lower_bound_reason.is_none())
+    }
+
+    #[test]
+    fn a_running_leader_decides_alone() {
+        let whole = disk(30, &[(0, 0)], false);
+        assert_eq!(lost([disk(30, &[(0, 0)], true), None]), (0, true));
+        assert_eq!(lost([disk(20, &[(0, 0)], true), whole.clone()]), (10, true));
+        assert_eq!(lost([disk(40, &[(0, 0), (1, 10)], true), whole]), (20, true));
+    }
+
+    #[test]
+    fn without_a_running_leader_any_disk_counts() {
+        let wiped = Some(DiskLogs::default());
+        assert_eq!(lost([wiped.clone(), disk(30, &[(0, 0)], true)]), (0, true));
+        assert_eq!(lost([disk(10, &[(0, 0)], false), disk(20, &[(0, 0)], false)]), (10, true));
+        assert_eq!(lost([wiped.clone(), wiped]), (30, true));
+    }
+
+    #[test]
+    fn an_unreadable_disk_matters_only_for_batches_that_no_other_has() {
+        assert_eq!(lost([None, disk(30, &[(0, 0)], false)]), (0, true));
+        assert_eq!(lost([None, disk(20, &[(0, 0)], false)]), (0, false));
+    }
+
+    #[test]
+    fn a_damaged_batch_is_lost_unless_another_replica_has_it() {
+        let unreadable = CorruptedBatches::from([(partition_of_topic(1), 10)]);
+        let damaged = disk(30, &[(0, 0)], true).map(|disk| DiskLogs { unreadable, ..disk });
+        assert_eq!(lost([damaged.clone(), disk(30, &[(0, 0)], true)]), (0, true));
+        assert_eq!(lost([damaged, disk(10, &[(0, 0)], true)]), (10, true));
+    }
+}
