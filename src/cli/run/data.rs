@@ -14,7 +14,7 @@ use kafkarium_command::quote_word;
 use kafkarium_config::data_dir::{self, DataDir, DataDirError};
 use kafkarium_config::options::DataDirLocation;
 use kafkarium_config::owners::FolderOwners;
-use kafkarium_config::project_folder::{PROJECTS_FOLDER, ProjectFolder, all_project_folders};
+use kafkarium_config::project_folder::{ProjectFolder, all_project_folders};
 use kafkarium_storage::{StoreOptions, compact_log_dir, files, used_log_dirs};
 use std::collections::BTreeSet;
 use std::fs;
@@ -109,7 +109,10 @@ impl DataDirCommandArgs {
                 delete_all_data(&locked, yes)?;
 
                 // Otherwise the folders of former projects would accumulate.
-                Ok(folders.projects.iter().try_for_each(|folder| files::remove_all(folder))?)
+                let projects: BTreeSet<PathBuf> =
+                    folders.projects.iter().filter_map(|path| path.canonicalize().ok()).collect();
+                let mut emptied = locked.iter().filter(|one| projects.contains(one.folder()));
+                Ok(emptied.try_for_each(DataDir::remove_if_empty)?)
             }
         }
     }
@@ -170,10 +173,10 @@ impl DataDirCommandArgs {
     }
 }
 
-/// Empties the folders. Unless `is_confirmed`, it asks first.
+/// Deletes the clusters in the folders. Unless `is_confirmed`, it asks first.
 fn delete_all_data(data_dirs: &[DataDir], is_confirmed: bool) -> CliResult {
     let what = format!(
-        "everything in {}",
+        "the cluster's data in {}",
         data_dirs.iter().map(describe_folder).collect::<Vec<_>>().join("\n  and ")
     );
 
@@ -198,7 +201,9 @@ fn describe_folder(one: &DataDir) -> String {
     let projects =
         FolderOwners::read(one.folder()).ok().and_then(|owners| owners.describe_projects());
     let projects = projects.map(|projects| format!(", of {projects}")).unwrap_or_default();
-    format!("{} ({}{projects})", one.folder().display(), ByteSize(total_used_bytes(one.folder())))
+    let entries = one.cluster_entries().unwrap_or_default();
+    let size = ByteSize(entries.iter().map(|path| total_used_bytes(path)).sum());
+    format!("{} ({size}{projects})", one.folder().display())
 }
 
 /// Compacts the store in each log directory, and prints the sizes. Fails at the end if a store
@@ -247,13 +252,15 @@ fn used_bytes(folder: &Path) -> u64 {
     metadata.filter(fs::Metadata::is_file).map(|file| files::allocated_bytes(&file)).sum()
 }
 
-/// The same with its subfolders, except those of projects; links are not followed.
-fn total_used_bytes(folder: &Path) -> u64 {
-    let is_counted_folder = |entry: &fs::DirEntry| {
-        entry.file_name() != PROJECTS_FOLDER && entry.file_type().is_ok_and(|kind| kind.is_dir())
-    };
-    let subfolders = readable_entries(folder).filter(is_counted_folder);
-    used_bytes(folder) + subfolders.map(|entry| total_used_bytes(&entry.path())).sum::<u64>()
+/// The space that a file takes, or a folder with all that is in it; links are not followed.
+fn total_used_bytes(path: &Path) -> u64 {
+    match path.symlink_metadata() {
+        Ok(found) if found.is_dir() => {
+            readable_entries(path).map(|entry| total_used_bytes(&entry.path())).sum()
+        }
+        Ok(found) => files::allocated_bytes(&found),
+        Err(_) => 0,
+    }
 }
 
 /// The entries of a folder. Errors are skipped, because the sizes are only printed.

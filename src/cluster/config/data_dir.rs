@@ -1,9 +1,9 @@
 //! The data folder of a cluster: finds, creates, marks and locks it.
 //!
 //! Invariants: a [`DataDir`] holds the lock, an advisory lock on the file `lock`, which ends with
-//! the process. A folder with other files is never used or emptied. Only the user can read the
-//! files in it. An ephemeral folder is removed when its [`DataDir`] is dropped; if the process was
-//! killed, the next one removes it.
+//! the process. A new cluster never takes a folder with other files, and a reset deletes only the
+//! names that we write. Only the user can read those files. An ephemeral folder is removed when its
+//! [`DataDir`] is dropped; if the process was killed, the next one removes it.
 //!
 //! Not here: the brokers' data (`store`), and the choice of the runtime folder
 //! (`runtime_files.rs`).
@@ -32,6 +32,10 @@ const LOCK_FILE: &str = "lock";
 /// The brokers of the cluster (`live/roster.rs`): proof that a folder is ours if its mark is
 /// damaged.
 pub(crate) const ROSTER_FILE: &str = "cluster.json";
+/// The commands of `--init` that have run.
+pub const INIT_PROGRESS_FILE: &str = "init.json";
+/// The keys and the client settings of a secured cluster.
+pub(crate) const SECURITY_FOLDER: &str = "secure";
 /// The entry of the default folder that has the folders of projects.
 pub const PROJECTS_FOLDER: &str = "compose-projects";
 /// Exists while the folder is emptied: the next process completes a reset that a kill has
@@ -209,7 +213,7 @@ impl DataDir {
     pub fn broker_directories(&self) -> Vec<PathBuf> {
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let brokers =
-            entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("broker-"));
+            entries.filter(|entry| is_numbered(&entry.file_name().to_string_lossy(), "broker-"));
         let is_used = |path: &PathBuf| path.is_dir() && !path.with_extension("wiped").exists();
         let mut folders: Vec<PathBuf> = brokers.map(|entry| entry.path()).filter(is_used).collect();
         folders.sort_unstable();
@@ -288,8 +292,36 @@ impl DataDir {
         ensure_marker(&self.folder, ROLES_FORMAT)
     }
 
-    /// Deletes everything in the folder except its mark, its lock, the folders of projects and
-    /// files such as `lost+found`: the next start creates a new cluster.
+    /// The files and folders that the cluster has written, without the mark and the lock. The
+    /// folder of another cluster is none of them, whatever its name is.
+    ///
+    /// # Errors
+    /// If the folder cannot be read.
+    pub fn cluster_entries(&self) -> Result<Vec<PathBuf>, DataDirError> {
+        let mut paths = Vec::new();
+        for entry in fs::read_dir(&self.folder).map_err(io_error_mapper(&self.folder))? {
+            let entry = entry.map_err(io_error_mapper(&self.folder))?;
+            let path = entry.path();
+            let is_other_cluster = path.join(MARKER_FILE).exists();
+            if is_cluster_entry(&entry.file_name().to_string_lossy()) && !is_other_cluster {
+                paths.push(path);
+            }
+        }
+        Ok(paths)
+    }
+
+    /// Removes the folder itself after a reset, unless it has files of something else.
+    ///
+    /// # Errors
+    /// The error of the disk.
+    pub fn remove_if_empty(&self) -> Result<(), DataDirError> {
+        if has_foreign_files(&self.folder)? {
+            return Ok(());
+        }
+        files::remove_all(&self.folder).map_err(io_error_mapper(&self.folder))
+    }
+
+    /// Deletes the [`DataDir::cluster_entries`]: the next start creates a new cluster.
     pub fn reset(&self) -> Result<(), DataDirError> {
         let resetting = self.folder.join(RESET_FILE);
         let sync = || files::sync_folder(&self.folder);
@@ -303,13 +335,8 @@ impl DataDir {
         }
         created.and_then(|_| sync()).map_err(io_error_mapper(&resetting))?;
 
-        for entry in fs::read_dir(&self.folder).map_err(io_error_mapper(&self.folder))? {
-            let entry = entry.map_err(io_error_mapper(&self.folder))?;
-            let name = entry.file_name();
-            let path = entry.path();
-            if name != RESET_FILE && !stays_in_empty_folder(&name) {
-                files::remove_all(&path).map_err(io_error_mapper(&path))?;
-            }
+        for path in self.cluster_entries()? {
+            files::remove_all(&path).map_err(io_error_mapper(&path))?;
         }
 
         write_marker(&self.folder, FORMAT)?;
@@ -335,6 +362,28 @@ impl Drop for DataDir {
         // the lock until its `exec`.
         let _ = self.lock.as_file().unlock();
     }
+}
+
+/// Whether any version writes an entry of this name for a cluster (docs/contributing/storage.md
+/// lists them). A name must stay here when it is no longer written.
+fn is_cluster_entry(name: &str) -> bool {
+    // `durable_file` writes a file and its copy under another name first.
+    let file = name.strip_suffix(".next").unwrap_or(name);
+    let file = file.strip_suffix(".copy").unwrap_or(file);
+
+    [ROSTER_FILE, INIT_PROGRESS_FILE].contains(&file)
+        || [SECURITY_FOLDER, "kafkarium.reserve"].contains(&name)
+        || is_numbered(name.strip_suffix(".wiped").unwrap_or(name), "broker-")
+        // A killed process may leave the control socket, and the steps towards it.
+        || [SOCKET_FILE, ".probe", ".probe-link"].contains(&name)
+        || is_numbered(name, ".k")
+}
+
+/// Whether a name consists of a prefix and a number, as we print it.
+fn is_numbered(name: &str, prefix: &str) -> bool {
+    name.strip_prefix(prefix).is_some_and(|digits| {
+        digits.parse::<u32>().is_ok_and(|number| number.to_string() == digits)
+    })
 }
 
 /// Refuses a folder that a newer version has written, or that has files of something else.
@@ -709,7 +758,7 @@ mod tests {
         let held = in_folder(&folder).expect("taken");
         fs::create_dir_all(folder.join("broker-1/x")).expect("made");
         fs::write(folder.join("broker-1/x/log"), "records").expect("written");
-        std::os::unix::fs::symlink(&elsewhere, folder.join("link")).expect("linked");
+        std::os::unix::fs::symlink(&elsewhere, folder.join("broker-2")).expect("linked");
         held.reset().expect("reset");
         let mut left: Vec<_> =
             fs::read_dir(&folder).expect("read").flatten().map(|entry| entry.file_name()).collect();
@@ -718,6 +767,28 @@ mod tests {
         assert!(elsewhere.join("keep").exists());
         drop(held);
         drop(in_folder(&folder).expect("usable after a reset"));
+    }
+
+    #[test]
+    fn a_reset_deletes_our_names_and_spares_the_user_and_other_clusters() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        let held = in_folder(temporary.path()).expect("taken");
+        let ours = "broker-1/x broker-101/x broker-2.wiped cluster.json cluster.json.copy.next \
+                    init.json.copy secure/ca.pem kafkarium.reserve control.sock .k17/s";
+        let others = ".git/HEAD src/main.py broker-notes/x broker-1.md broker-01/x cluster.json.bak \
+                      secure.txt .kube/config second/kafkarium.json broker-9/kafkarium.json";
+        for name in ours.split(' ').chain(others.split(' ')) {
+            let path = held.folder().join(name);
+            fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+            fs::write(path, "").expect("written");
+        }
+
+        held.reset().and_then(|()| held.remove_if_empty()).expect("reset");
+        let exists = |name: &&str| held.folder().join(name).exists();
+        assert_eq!(ours.split(' ').find(exists), None);
+        assert_eq!(others.split(' ').find(|name| !exists(name)), None);
+        drop(held);
+        drop(in_folder(temporary.path()).expect("usable after a reset"));
     }
 
     #[test]

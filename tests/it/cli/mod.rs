@@ -224,7 +224,7 @@ fn data_in_use_are_left_alone() {
     let ended = run(home.path(), &args("reset"));
     assert!(ended.exit_status() == ExitStatus::NoInput && !folder.exists(), "{ended:?}");
     let held = DataDir::open(&DataDirLocation::Folder(folder.clone())).expect("free");
-    std::fs::write(folder.join("log"), "records").expect("written");
+    std::fs::write(folder.join("cluster.json"), "records").expect("written");
     let ended = run(home.path(), &args("reset"));
     assert!(
         ended.exit_status() == ExitStatus::DataInUse
@@ -233,9 +233,12 @@ fn data_in_use_are_left_alone() {
     );
     drop(held);
     let ended = run(home.path(), &["data", "reset", "--data", "d"]);
-    assert!(ended.exit_status() == ExitStatus::Usage && folder.join("log").exists(), "{ended:?}");
+    assert!(
+        ended.exit_status() == ExitStatus::Usage && folder.join("cluster.json").exists(),
+        "{ended:?}"
+    );
     assert_eq!(run(home.path(), &args("reset")).exit_status(), ExitStatus::Done);
-    assert!(!folder.join("log").exists());
+    assert!(!folder.join("cluster.json").exists());
 }
 
 #[test]
