@@ -1,4 +1,5 @@
-//! The formats in which the screen is saved, and the file names that promise another one.
+//! The formats in which the screen is saved, the file names that promise another one, and the
+//! files that may be replaced.
 
 use std::io;
 use std::path::Path;
@@ -33,12 +34,28 @@ pub fn is_svg(path: &Path) -> bool {
     has_ending(path, "svg")
 }
 
-/// Checks that the name of a recording promises no other format.
+/// Checks that a file is missing, is a pipe or a device, or has one of the `endings` of what
+/// replaces it. For a link, the name of its target counts.
+fn check_replaceable(path: &Path, what: &str, endings: &[&str]) -> io::Result<()> {
+    let Some(file) = kafkarium_text::regular_file_path(path) else { return Ok(()) };
+    if !file.exists() || endings.iter().any(|ending| has_ending(&file, ending)) {
+        return Ok(());
+    }
+
+    let endings = endings.join(" or .");
+    let reason = format!("the file exists, and {what} replaces only one that ends in .{endings}");
+    Err(io::Error::new(io::ErrorKind::AlreadyExists, reason))
+}
+
+/// Checks that the name of a recording promises no other format, and is not that of an existing
+/// file of another kind.
 ///
 /// # Errors
-/// If it does. The message names a converter.
+/// Which of these it is. For another format, the message names a converter.
 pub fn check_recording_name(path: &Path) -> io::Result<()> {
-    let Some(ending) = foreign_ending(path) else { return Ok(()) };
+    let Some(ending) = foreign_ending(path) else {
+        return check_replaceable(path, "a recording", &["svg", "cast"]);
+    };
 
     let reason = format!(
         "a recording is an asciicast (.cast) or an animated SVG (.svg), not a .{ending} file. \
@@ -48,12 +65,14 @@ pub fn check_recording_name(path: &Path) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::InvalidInput, reason))
 }
 
-/// Checks that the name of a screenshot promises no other format.
+/// The same for a screenshot.
 ///
 /// # Errors
-/// If it does. The message names a converter.
+/// As for [`check_recording_name`].
 pub(crate) fn check_screenshot_name(path: &Path) -> io::Result<()> {
-    let Some(ending) = foreign_ending(path) else { return Ok(()) };
+    let Some(ending) = foreign_ending(path) else {
+        return check_replaceable(path, "a screenshot", &["svg", "txt", "ans"]);
+    };
 
     let reason = format!(
         "a screenshot is an .svg, .txt or .ans file, not a .{ending} file. `rsvg-convert` \

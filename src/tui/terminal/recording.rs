@@ -132,6 +132,8 @@ impl ScreenRecording {
             |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
 
         let encoder = if formats::is_svg(path) {
+            formats::check_recording_name(path).map_err(named)?;
+
             // The user learns now, and not after the demo, that the file cannot be written.
             let is_new = path.symlink_metadata().is_err();
             File::options().create(true).append(true).open(path).map_err(named)?;
