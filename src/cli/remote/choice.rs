@@ -1,7 +1,7 @@
 //! The cluster of a command, and its choice when no option or variable names one.
 //!
 //! Invariants: a script gets the same choice with and without a terminal. If two clusters could be
-//! meant, a message names both.
+//! meant, a message names both, and only a person can choose the other one for a change.
 //!
 //! Not here: the options that name a cluster (`connection`).
 
@@ -46,7 +46,8 @@ pub(super) enum DefaultCluster {
 /// there are two candidates.
 ///
 /// # Errors
-/// If the command needs a kafkarium cluster and none or several run, or the person chooses none.
+/// If the command needs a kafkarium cluster and none or several run, the person chooses none, or a
+/// script would change the other cluster.
 pub(super) fn choose_unnamed(
     default: DefaultCluster,
     is_change: bool,
@@ -66,11 +67,11 @@ pub(super) fn choose_unnamed(
     let own = match default_port_owner(&running, is_default_port_taken) {
         PortOwner::Own(own) => Some(own),
         PortOwner::Unknown => usual,
-        PortOwner::OtherListener if running.iter().any(|own| own.has_listener_on(DEFAULT_PORT)) => {
-            usual
-        }
         PortOwner::OtherListener => match interactive_terminal() {
             Some(terminal) if is_change => ask(&running, &terminal)?,
+            None if is_change && usual.is_none() => {
+                return Err(CliError::usage(describe_refusal(&running)));
+            }
             _ => {
                 output::print_notice(&describe_both(&running, usual.is_some()));
                 usual
@@ -80,13 +81,22 @@ pub(super) fn choose_unnamed(
     Ok(own.cloned().map_or(ChosenCluster::DefaultAddress, ChosenCluster::Found))
 }
 
+/// Why a change that names no cluster would be refused; `None` if it would not.
+pub(super) fn refusal_of_unnamed_change() -> Option<String> {
+    let running = OwnCluster::running();
+    let owner = default_port_owner(&running, is_default_port_taken);
+    (matches!(owner, PortOwner::OtherListener) && interactive_terminal().is_none())
+        .then(|| describe_refusal(&running))
+}
+
 /// What the default port stands for.
 enum PortOwner<'a> {
     /// This cluster has the port, or the port is free and only this cluster can be meant.
     Own(&'a OwnCluster),
     /// It is taken, and the user's clusters report other ports.
     OtherListener,
-    /// None of the user's clusters answers, or the port is free and several do.
+    /// None of the user's clusters answers, the port is free and several do, or it is a further
+    /// listener of one.
     Unknown,
 }
 
@@ -96,7 +106,8 @@ fn default_port_owner(running: &[OwnCluster], is_taken: impl FnOnce() -> bool) -
         return PortOwner::Own(own);
     }
     if !answering.is_empty() && is_taken() {
-        return PortOwner::OtherListener;
+        let is_own = running.iter().any(|own| own.has_listener_on(DEFAULT_PORT));
+        return if is_own { PortOwner::Unknown } else { PortOwner::OtherListener };
     }
 
     let meant = match answering.as_slice() {
@@ -138,6 +149,20 @@ fn describe_both(running: &[OwnCluster], goes_to_own: bool) -> String {
         _ => "Name one with -b HOST:PORT.".to_owned(),
     };
     format!("This command goes to {used}, not to {unused}.\n{remedy}")
+}
+
+/// The error of a script's change, with the option for each cluster that it could mean.
+fn describe_refusal(running: &[OwnCluster]) -> String {
+    let mut lines = vec![format!(
+        "this change would go to the other cluster at localhost:{DEFAULT_PORT}, not to your \
+         kafkarium, so it is not made. Name one, or set KAFKARIUM_SOCKET or KAFKARIUM_BOOTSTRAP:"
+    )];
+    for own in running {
+        let socket = own.socket.to_string_lossy();
+        lines.push(format!("--socket {} for yours ({})", quote_word(&socket), own.describe()));
+    }
+    lines.push(format!("-b localhost:{DEFAULT_PORT} for the other cluster"));
+    lines.join("\n  ")
 }
 
 /// The terminal, if a person has typed this command. A shell gives such a command a process group

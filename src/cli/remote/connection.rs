@@ -291,6 +291,12 @@ impl ConnectionArgs {
         self.choose(DefaultCluster::PortFirst, true).map(drop)
     }
 
+    /// Why [`ConnectionArgs::choose_for_change`] would refuse a script, if it would. It chooses
+    /// nothing.
+    pub(crate) fn refusal_of_change(&self) -> Result<Option<String>, CliError> {
+        Ok(if self.named_cluster()?.is_some() { None } else { choice::refusal_of_unnamed_change() })
+    }
+
     /// Chooses the cluster for a change, and fails if its entry forbids changes.
     pub(crate) fn check_writable(&self) -> Result<(), CliError> {
         self.choose_for_change()?;

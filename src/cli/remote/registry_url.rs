@@ -7,6 +7,7 @@ use super::connection::ConnectionArgs;
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, CliResult};
 use clap::Args;
+use kafkarium_config::data_dir::socket_by_cluster_id;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_schemas::{TopicSchemaFile, TopicSchemas};
@@ -85,15 +86,25 @@ impl RegistryUrlArgs {
         Ok((!schemas.is_empty()).then(|| Arc::new(schemas)))
     }
 
-    /// Fails if a socket or a folder names the cluster, and `registry` is only the default one,
-    /// which stores its schemas in another cluster.
+    /// Fails if `registry` is only the default one, and stores its schemas in another cluster than
+    /// the one that a socket or a folder names, or that a script may mean.
     pub(crate) fn check_default_registry(
         &self,
         cluster: &ConnectionArgs,
         registry: &SchemaCache,
     ) -> CliResult {
-        if self.config_with_registry(cluster)?.registry.is_none()
-            && let Some(named) = cluster.named_cluster_id()
+        if self.config_with_registry(cluster)?.registry.is_some() {
+            return Ok(());
+        }
+
+        if let Some(refusal) = cluster.refusal_of_change()?
+            && registry.fetch_cluster_id().is_none_or(|id| socket_by_cluster_id(&id).is_none())
+        {
+            return Err(CliError::usage(format!(
+                "{refusal}\n  --schema-registry URL for another registry than {DEFAULT_URL}"
+            )));
+        }
+        if let Some(named) = cluster.named_cluster_id()
             && let Some(found) = registry.fetch_cluster_id()
             && found != named
         {

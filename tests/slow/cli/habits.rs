@@ -278,11 +278,11 @@ fn with_another_cluster_on_the_default_port_commands_name_both_and_a_person_choo
         assert_eq!(owners_of(topic), expected);
     }
 
-    // A script is not asked, even on a terminal.
+    // A script is not asked, even on a terminal, and changes neither.
     let mut script = isolated_command(Path::new("/bin/sh"), own.folder());
     script.args(["-c", "\"$0\" topics create scripted; exit $?"]).arg(program().get_program());
-    assert_eq!(PtyTerminal::start(script, 80, 24).wait_exit(), 0);
-    assert_eq!(owners_of("scripted"), [false, true]);
+    assert_eq!(PtyTerminal::start(script, 80, 24).wait_exit(), 2);
+    assert_eq!(owners_of("scripted"), [false, false]);
 }
 
 #[test]

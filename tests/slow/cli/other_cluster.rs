@@ -29,7 +29,7 @@ const SHELL_LINES: [&str; 9] = [
     "consume orders --group readers --max 1",
     "sql \"insert into orders (value) values ('x')\"",
     "resend orders",
-    "group import billing -",
+    "group reset billing --from-file - --execute",
     "users add ann",
     "attach --operate --plain",
 ];
@@ -208,6 +208,41 @@ fn no_verb_for_a_simulated_cluster_changes_the_one_on_its_reported_port() {
         );
     }
     assert_eq!(bystander.ctl("topic list --names"), "orders");
+}
+
+#[test]
+fn a_script_that_names_no_cluster_only_reads_the_one_on_the_default_port() {
+    let _turn = DEFAULT_PORT.lock();
+    drop(eventually("port 9092 is free", reserve_default_port));
+    let (tunnel, _bystander) = Tunnel::open(9092);
+    let own = ServerProcess::start_on(1, &[], |_| ());
+    let run = |line: &str| {
+        let words = split_words(line).expect("words");
+        kafkarium_command(own.folder()).args(words).run_with_input("topic create piped\n")
+    };
+
+    for line in lines_of(&[CommandRoute::Requests]) {
+        let ended = run(&line);
+        // Reads of groups need further requests.
+        let is_read = |api: &&str| *api == "FindCoordinator" || api.ends_with("GroupDescribe");
+        let changes = tunnel.changes();
+        assert!(changes.iter().all(is_read), "{line}: {changes:?} {ended:?}");
+    }
+    for line in SHELL_LINES.into_iter().chain(["topics delete orders"]) {
+        let ended = run(line);
+        let is_refused = ended.stderr.contains("-b localhost:9092 for the other cluster");
+        assert!(!ended.is_success() && is_refused, "{line}: {ended:?}");
+    }
+
+    let local_insert = "sql 'create table t (a); insert into t select key from orders'";
+    for (line, cluster) in [
+        ("topics list", "the other"),
+        (local_insert, "the other"),
+        ("ctl topic create mine", "your"),
+        ("disk slow 1 1ms", "your"),
+    ] {
+        assert_contains(&run(line).assert_success().stderr, &format!("goes to {cluster}"));
+    }
 }
 
 #[test]
