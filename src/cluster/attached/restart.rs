@@ -14,17 +14,12 @@ use kafkarium_base::format::{format_counted_noun, format_thousands};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
+use kafkarium_observer::restart_progress::{MEASURED_PARTITIONS_MAX, RestartProgress};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::time::Duration;
 
 /// A restart fails after this long without progress, in milliseconds.
 const STALL_TIMEOUT_MS: u64 = 600_000;
-/// A lag rises and falls with every fetch, so its lowest values in periods of this length are
-/// compared, in milliseconds.
-const LAG_WINDOW_MS: u64 = 60_000;
-/// The lag is measured in at most this many partitions, which keeps the requests for their offsets
-/// small.
-const MEASURED_PARTITIONS_MAX: usize = 1_000;
 /// How often the progress is updated.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -55,48 +50,6 @@ impl Backlog {
                 format!("broker {broker} is missing from {isrs}{lag}")
             }
         }
-    }
-}
-
-/// Decides whether a broker still makes progress: it has joined another ISR, or its lag falls.
-#[derive(Debug)]
-struct ProgressTracker {
-    last_progress_ms: u64,
-    fewest_partitions: usize,
-    window_start_ms: u64,
-    /// The lowest lag in the present window, and in the one before.
-    lowest_lag: Option<u64>,
-    previous_lowest_lag: Option<u64>,
-}
-
-impl ProgressTracker {
-    fn new(now_ms: u64) -> ProgressTracker {
-        ProgressTracker {
-            last_progress_ms: now_ms,
-            fewest_partitions: usize::MAX,
-            window_start_ms: now_ms,
-            lowest_lag: None,
-            previous_lowest_lag: None,
-        }
-    }
-
-    /// Takes a measurement. Returns whether there has been no progress for [`STALL_TIMEOUT_MS`].
-    fn is_stalled(&mut self, now_ms: u64, backlog: Backlog) -> bool {
-        if now_ms >= self.window_start_ms + LAG_WINDOW_MS {
-            self.window_start_ms = now_ms;
-            self.previous_lowest_lag = self.lowest_lag.take().or(self.previous_lowest_lag);
-        }
-
-        if let Backlog::OutOfSync { partitions, lag } = backlog {
-            let has_lower_lag =
-                lag.zip(self.previous_lowest_lag).is_some_and(|(lag, previous)| lag < previous);
-            if has_lower_lag || partitions < self.fewest_partitions {
-                self.last_progress_ms = now_ms;
-            }
-            self.fewest_partitions = self.fewest_partitions.min(partitions);
-            self.lowest_lag = self.lowest_lag.into_iter().chain(lag).min();
-        }
-        now_ms >= self.last_progress_ms + STALL_TIMEOUT_MS
     }
 }
 
@@ -224,7 +177,7 @@ impl AttachedCluster {
         let first_backlog = |observed: &AttachedObserverState| {
             brokers.iter().find_map(|broker| Some((*broker, observed.backlog(*broker)?)))
         };
-        let mut tracker = ProgressTracker::new(self.inner.now_ms());
+        let mut tracker = RestartProgress::new(self.inner.now_ms(), STALL_TIMEOUT_MS);
         let mut is_confirming = false;
 
         loop {
@@ -242,6 +195,10 @@ impl AttachedCluster {
                 Some(RollingRestart { progress, measured_partitions, is_cancelled: false });
             drop(observed);
 
+            let now_ms = self.inner.now_ms();
+            if let Some((_, Backlog::OutOfSync { partitions, lag })) = backlog {
+                tracker.observe(now_ms, partitions, lag);
+            }
             match backlog {
                 None if is_confirming || brokers.is_empty() => return Ok(()),
                 // The metadata may be from before the broker has left its ISRs.
@@ -249,7 +206,7 @@ impl AttachedCluster {
                     self.request_refresh();
                     self.wait_for_responses();
                 }
-                Some((broker, backlog)) if tracker.is_stalled(self.inner.now_ms(), backlog) => {
+                Some((broker, backlog)) if tracker.is_stalled(now_ms) => {
                     let minutes = STALL_TIMEOUT_MS / 60_000;
                     return Err(format!(
                         "after {minutes} minutes without progress, {}",
@@ -293,48 +250,5 @@ impl AttachedCluster {
             )),
             Err(reason) => Reply::failed(reason),
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The minute in which a restart gives up, if it measures this backlog every second for an
-    /// hour.
-    fn minute_of_failure(backlog_at: impl Fn(u64) -> Backlog) -> Option<u64> {
-        let mut tracker = ProgressTracker::new(0);
-        (0..3_600)
-            .find(|second| tracker.is_stalled(second * 1_000, backlog_at(*second)))
-            .map(|second| second / 60)
-    }
-
-    fn lagging(lag: u64) -> Backlog {
-        Backlog::OutOfSync { partitions: 3, lag: Some(lag) }
-    }
-
-    #[test]
-    fn a_restart_waits_for_as_long_as_the_broker_catches_up() {
-        assert_eq!(minute_of_failure(|second| lagging(10_000 - second)), None);
-        // The first measurement has the log end of the leader from before the restart.
-        assert_eq!(
-            minute_of_failure(|second| lagging(if second == 0 { 0 } else { 10_000 - second })),
-            None
-        );
-        assert_eq!(
-            minute_of_failure(|second| Backlog::OutOfSync {
-                partitions: 99 - second as usize / 500,
-                lag: None
-            }),
-            None
-        );
-    }
-
-    #[test]
-    fn a_restart_fails_after_ten_minutes_without_progress() {
-        assert_eq!(minute_of_failure(|_| Backlog::NoResponse), Some(10));
-        assert_eq!(minute_of_failure(|_| lagging(500)), Some(10));
-        assert_eq!(minute_of_failure(|second| lagging(second + 100 * (second % 10))), Some(10));
-        assert_eq!(minute_of_failure(|second| lagging(10_000 - second.min(290))), Some(14));
     }
 }

@@ -5,7 +5,7 @@
 //! them. `observation/diagnosis/` finds causes without reading the injected faults. `meter.rs`
 //! measures every rate, `client_errors.rs` counts the errors in responses, and `pipelines/` derives
 //! the graph of applications and topics. `subscriptions.rs` remembers the topics of groups whose
-//! members have left.
+//! members have left, and `restart_progress.rs` judges whether a restarted broker catches up.
 //!
 //! Not here: the types of the views (`view`), drawing (`tui`), and the sources of the data
 //! (`cluster`).
@@ -23,5 +23,6 @@ pub mod observation;
 mod once;
 pub mod pipelines;
 mod rate_sampler;
+pub mod restart_progress;
 pub mod rules;
 pub mod subscriptions;

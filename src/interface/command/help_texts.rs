@@ -66,10 +66,10 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "restart",
         "A rolling restart: each broker stops with a controlled shutdown, starts, and returns to \
-         the ISRs that it left before the next one stops. If that takes more than 30 s, the \
-         command warns and continues. On an attached cluster it waits while the lag falls, fails \
-         after ten minutes without progress, and can be cancelled with `undo`. Brokers that are \
-         down start first.",
+         the ISRs that it left before the next one stops. The command waits while the lag falls. \
+         After 30 s without progress it fails, and stops no further broker. On an attached \
+         cluster that limit is ten minutes, and `undo` cancels it. Brokers that are down start \
+         first.",
         &["restart 2", "restart 1 2 3", "restart killed"],
         &["stop", "start"],
     ),

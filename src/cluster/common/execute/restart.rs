@@ -1,26 +1,34 @@
 //! `restart`: a rolling restart, which takes one broker at a time out of the ISRs.
+//!
+//! Invariant: a broker is stopped only after the one before it has returned to its ISRs.
 
 use super::start::start_brokers;
 use super::{
-    BrokerProcessRunState, BrokerStopMode, CommandError, CommandResult, HostLifecycle, HostNodes,
-    HostQueries, HostTime, brokers_json, format_nodes_are,
+    BrokerProcessRunState, BrokerStopMode, CommandError, CommandResult, HostLifecycle, HostQueries,
+    HostTime, brokers_json, format_nodes_are,
 };
 use kafkarium_base::format::format_counted_noun;
-use kafkarium_command::Reply;
-use kafkarium_command::values::format_duration_arg;
+use kafkarium_command::predicate::PartitionMetric;
+use kafkarium_command::values::join_ids;
+use kafkarium_command::{PartialResult, PartitionArg, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_observer::restart_progress::{MEASURED_PARTITIONS_MAX, RestartProgress};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::cluster_api::{ClusterReportScope, ReportItemSelection};
 use serde::Serialize;
 use serde_json::json;
 use std::time::Duration;
 
-/// How long a restarted broker may take to return to its ISRs.
-const ISR_TIMEOUT: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// A restart fails after this long without progress, in milliseconds.
+const STALL_TIMEOUT_MS: u64 = 30_000;
+/// How often the ISRs are checked, in milliseconds.
+const POLL_INTERVAL_MS: u64 = 20;
+/// How often the lag is measured, in milliseconds. That needs an answer of every broker.
+const LAG_INTERVAL_MS: u64 = 500;
 
-/// Restarts brokers one after the other. The reply warns of each that has not returned to its ISRs
-/// in time.
+/// Restarts brokers one after the other. It fails at the first one that does not return to its
+/// ISRs.
 pub(super) fn execute_restart(
     host: &mut (impl HostLifecycle + HostQueries + HostTime),
     ids: &[BrokerId],
@@ -31,15 +39,44 @@ pub(super) fn execute_restart(
     // Brokers that do not run come first, or the first restart would be a second failure. They
     // start together, because the quorum may need several of them.
     let mut out_of_sync = restart_together(host, &down, |state| &state.replicas)?;
-    for id in running {
-        out_of_sync.extend(restart_together(host, &[id], |state| &state.isr)?);
+    let mut waiting = running.as_slice();
+    while out_of_sync.is_empty()
+        && let [id, rest @ ..] = waiting
+    {
+        out_of_sync = restart_together(host, &[*id], |state| &state.isr)?;
+        waiting = rest;
     }
 
-    let mut lines = vec![format!("{} up.", format_nodes_are(host, ids))];
-    lines.extend(out_of_sync.iter().map(OutOfSyncBroker::warning));
-    let mut data = brokers_json(ids);
+    let restarted = Vec::from_iter(ids.iter().copied().filter(|id| !waiting.contains(id)));
+    let mut data = brokers_json(&restarted);
     data["out_of_sync"] = json!(out_of_sync);
-    Ok(Reply::success_with_data(lines.join("\n"), data))
+    if out_of_sync.is_empty() {
+        return Ok(Reply::success_with_data(format!("{} up.", format_nodes_are(host, ids)), data));
+    }
+
+    let reason = describe_failure(&out_of_sync, waiting);
+    let partial = PartialResult {
+        text: String::new(),
+        data,
+        cause: reason.clone(),
+        missing_partitions: Vec::new(),
+    };
+    Ok(Reply::Failed {
+        reason,
+        exit_code: Reply::FAILED,
+        error_code: None,
+        partial: Some(Box::new(partial)),
+    })
+}
+
+/// Why a restart has failed, and which brokers it has not stopped.
+fn describe_failure(out_of_sync: &[OutOfSyncBroker], waiting: &[BrokerId]) -> String {
+    let missing = Vec::from_iter(out_of_sync.iter().map(OutOfSyncBroker::describe)).join(", and ");
+    let reason = format!("after {} s without progress, {missing}", STALL_TIMEOUT_MS / 1_000);
+    if waiting.is_empty() {
+        return reason;
+    }
+    format!("{reason}, so the restart has ended before broker {}", join_ids(waiting))
 }
 
 /// A restarted broker that has not returned to all of its ISRs in time.
@@ -51,10 +88,9 @@ struct OutOfSyncBroker {
 }
 
 impl OutOfSyncBroker {
-    fn warning(&self) -> String {
+    fn describe(&self) -> String {
         format!(
-            "warning: after {}, broker {} was not back in the ISR of {} ({}{})",
-            format_duration_arg(ISR_TIMEOUT),
+            "broker {} is not back in the ISR of {} ({}{})",
             self.broker,
             format_counted_noun(self.partitions.len(), "partition"),
             self.partitions[0],
@@ -80,7 +116,8 @@ fn restart_together(
     for id in ids {
         let expected = before.partitions().filter(|(_, _, state)| members(state).contains(id));
         let expected: Vec<PartitionId> = expected.map(|(partition, ..)| partition).collect();
-        let partitions = wait_for_isrs(host, &before, *id, &expected);
+        let missing = wait_for_isrs(host, &before, *id, &expected);
+        let partitions = Vec::from_iter(missing.iter().map(ToString::to_string));
         if !partitions.is_empty() {
             out_of_sync.push(OutOfSyncBroker { broker: id.0, partitions });
         }
@@ -88,43 +125,59 @@ fn restart_together(
     Ok(out_of_sync)
 }
 
-/// Returns the names of the partitions whose ISR a restarted broker has not joined in time.
+/// Waits for as long as a restarted broker makes progress. Returns the partitions whose ISR it has
+/// not joined.
 fn wait_for_isrs(
-    host: &mut (impl HostNodes + HostTime),
+    host: &mut (impl HostQueries + HostTime),
     before: &MetadataImage,
     id: BrokerId,
     partitions: &[PartitionId],
-) -> Vec<String> {
-    let mut polls_left = ISR_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
+) -> Vec<PartitionArg> {
     let started_at = host.cluster_time();
+    let mut progress = RestartProgress::new(0, STALL_TIMEOUT_MS);
+    let mut slept_ms = 0;
     loop {
-        let missing = find_missing_replicas(
-            before,
-            &host.metadata_image().unwrap_or_default(),
-            id,
-            partitions,
-        );
-        // The polls end the wait if time is paused meanwhile.
-        if missing.is_empty()
-            || polls_left == 0
-            || host.cluster_time().duration_since(started_at) >= ISR_TIMEOUT
-        {
+        let image = host.metadata_image().unwrap_or_default();
+        let missing = find_missing_replicas(before, &image, id, partitions);
+        if missing.is_empty() {
             return missing;
         }
 
-        polls_left -= 1;
+        // The polls end the wait if time is paused meanwhile.
+        let waited_ms = slept_ms.max(host.cluster_time().as_millis() - started_at.as_millis());
+        let is_lag_due = slept_ms > 0 && slept_ms.is_multiple_of(LAG_INTERVAL_MS);
+        let lag = if is_lag_due { measure_lag(host, id, &missing) } else { None };
+        progress.observe(waited_ms, missing.len(), lag);
+        if progress.is_stalled(waited_ms) {
+            return missing;
+        }
+
+        slept_ms += POLL_INTERVAL_MS;
         let heals = host.heal_count();
-        host.sleep_unless_healed(POLL_INTERVAL, heals);
+        host.sleep_unless_healed(Duration::from_millis(POLL_INTERVAL_MS), heals);
     }
 }
 
-/// The names of those partitions whose ISR still lacks a restarted broker.
+/// How many offsets a broker is behind the leaders of some partitions; `None` if that is unknown.
+fn measure_lag(host: &mut impl HostQueries, id: BrokerId, missing: &[PartitionArg]) -> Option<u64> {
+    let scope =
+        ClusterReportScope { partitions: ReportItemSelection::All, ..ClusterReportScope::BROKERS };
+    host.query_state(&scope, |cluster| {
+        let lag = |partition: &PartitionArg| {
+            let end = |on| cluster.partition_metric(PartitionMetric::LogEndOffset, partition, on);
+            Some(u64::try_from(end(None)? - end(Some(id))?).unwrap_or(0))
+        };
+        missing.iter().take(MEASURED_PARTITIONS_MAX).filter_map(lag).reduce(u64::saturating_add)
+    })
+}
+
+/// Those partitions whose ISR still lacks a restarted broker.
 fn find_missing_replicas(
     before: &MetadataImage,
     now: &MetadataImage,
     id: BrokerId,
     partitions: &[PartitionId],
-) -> Vec<String> {
+) -> Vec<PartitionArg> {
     // Metadata with the old registration may still have the old process in every ISR.
     let broker_epoch = |image: &MetadataImage| {
         image.brokers.get(&id).map(|registration| registration.broker_epoch)
@@ -136,7 +189,10 @@ fn find_missing_replicas(
         // Without a leader no replica can join, and the next restart does no further harm.
         let can_join = state.replicas.contains(&id) && state.leader.is_some();
         let is_missing = !is_current || (can_join && !state.isr.contains(&id));
-        is_missing.then(|| format!("{}-{}", now.topics[&partition.topic].name, partition.partition))
+        is_missing.then(|| PartitionArg {
+            topic: now.topics[&partition.topic].name.to_string(),
+            partition: partition.partition,
+        })
     };
     partitions.iter().filter_map(name_if_missing).collect()
 }

@@ -209,12 +209,39 @@ fn a_restart_brings_back_a_cluster_without_a_quorum() {
 
 #[test]
 #[ignore = "slow"]
-fn a_rolling_restart_warns_of_a_broker_that_stays_out_of_sync_and_continues() {
+fn a_rolling_restart_fails_at_a_broker_that_stays_out_of_sync() {
     let script = "topic create t --assignment 3:1:2
+        topic create mark --assignment 2:3
         link cut 1 3
-        restart 1 2 => warning: after 30s, broker 1 was not back in the ISR of 1 partition (t-0)
-        expect isr t-0 = 2,3";
-    run_script(DEDICATED, Timing::Lab, script);
+        ! restart 1 2 => broker 1 is not back in the ISR of 1 partition (t-0), so the restart has ended before broker 2
+        expect epoch mark-0 = 0
+        heal
+        wait isr t-0 = 1,2,3
+        link cut 1 3";
+    let mut timeline = run_script(DEDICATED, Timing::Lab, script);
+
+    let last = kafkarium_command::CommandReplyJson::from(
+        timeline.execute(kafkarium_command::parse_line("restart 1").expect("a command")),
+    );
+    assert_eq!(
+        (last.ok, &last.data["out_of_sync"]),
+        (false, &json!([{ "broker": 1, "partitions": ["t-0"] }]))
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_restart_waits_for_longer_than_its_timeout_while_the_lag_falls() {
+    let script = "topic create t --assignment 3:1:2
+        kill 1
+        wait isr t-0 = 2,3
+        produce t --count 6000 --size 10000
+        link throttle 3 to 1 1500KB/s";
+    let mut timeline = run_script(DEDICATED, Timing::Lab, script);
+
+    let started_at = timeline.now();
+    run_script_in(&mut timeline, "restart 1 2 => Brokers 1, 2 are up.\nexpect isr t-0 = 1,2,3");
+    assert!(timeline.now().duration_since(started_at).as_secs() > 35);
 }
 
 #[test]
