@@ -145,8 +145,8 @@ pub(crate) struct LiveClusterArgs {
     /// above --port]
     #[arg(long, value_name = "PORT", num_args = 0..=1, help_heading = "Network")]
     pub secure: Option<Option<u16>>,
-    /// Keep the plain listener, which has no login, on 127.0.0.1: --listen and --advertise apply to
-    /// the secured ones only
+    /// Keep every plain listener on 127.0.0.1, as --secure does, and also one for which the setting
+    /// listeners names a host
     #[arg(long, help_heading = "Network")]
     pub plaintext_loopback: bool,
     /// The data folder [default: kafkarium in the user's data folder; with --compose, one for the
@@ -520,6 +520,45 @@ mod tests {
             &["--port=8192", "--secure", "--ephemeral"],
         ] {
             assert_eq!(options(line).expect("fine").listeners[0].first_port, 9_192, "{line:?}");
+        }
+    }
+
+    #[test]
+    fn secure_opens_a_listener_without_a_login_only_if_its_host_is_named() {
+        let ssl = "--set=listeners=PLAINTEXT://:1,SSL://:11";
+        for (more, expected_open, has_notice, has_warning) in [
+            (&[][..], "SASL_SSL", true, false),
+            (&["--also-advertise=kafka:19092"], "SASL_SSL", true, false),
+            (&["--set=advertised.listeners=PLAINTEXT://lab:9092"], "SASL_SSL", true, false),
+            (&["--set=listeners=PLAINTEXT://0.0.0.0:1"], "SASL_SSL plain", false, true),
+            (
+                &["--set=listeners=PLAINTEXT://0.0.0.0:1", "--plaintext-loopback"],
+                "SASL_SSL",
+                false,
+                false,
+            ),
+            (&[ssl], "SASL_SSL", true, false),
+            (&[ssl, "--set=ssl.client.auth=required"], "SASL_SSL SSL", true, false),
+            (&["--set=listeners=PLAINTEXT://:1,SSL://0.0.0.0:11"], "SASL_SSL SSL", true, true),
+        ] {
+            let line = [&["--secure", "--listen=0.0.0.0", "--advertise=lab"], more].concat();
+            let (options, messages) =
+                parse(&line).expect("valid").build_options(false).expect("fine");
+
+            let further = options.listeners.iter().map(|one| (&*one.name, one.listen));
+            let open = further.chain([("plain", None)]).filter_map(|(name, listen)| {
+                (!listen.unwrap_or(options.listen).is_loopback()).then_some(name)
+            });
+            assert_eq!(Vec::from_iter(open).join(" "), expected_open, "{more:?}");
+            assert_eq!(options.listeners[0].host.as_deref(), Some("lab"), "{more:?}");
+            assert_eq!(
+                (
+                    messages.notices.iter().any(|notice| notice.contains("on loopback")),
+                    options.exposed_plaintext_warning().is_some()
+                ),
+                (has_notice, has_warning),
+                "{more:?}"
+            );
         }
     }
 

@@ -102,6 +102,8 @@ pub struct ExtraListenerOptions {
     pub advertised_port: Option<u16>,
     /// The address to listen on; `None`: that of the plain listener.
     pub listen: Option<IpAddr>,
+    /// Whether `listeners` names a host for it, so that `--secure` leaves it at its address.
+    pub has_named_host: bool,
     /// Its own certificates, in place of those of the cluster's CA.
     pub stores: ListenerStores,
     /// Whether clients show a certificate.
@@ -131,6 +133,7 @@ impl ExtraListenerOptions {
             ports: Vec::new(),
             advertised_port: None,
             listen: None,
+            has_named_host: false,
             stores: ListenerStores::default(),
             client_auth: SslClientAuth::None,
             mechanisms: vec![
@@ -144,6 +147,13 @@ impl ExtraListenerOptions {
     /// Whether it has TLS or a login.
     pub fn is_secured(&self) -> bool {
         self.protocol != SecurityProtocol::Plaintext
+    }
+
+    /// Whether a client needs neither a login nor a certificate, and is `User:ANONYMOUS` then.
+    pub(crate) fn admits_anonymous(&self) -> bool {
+        let needs_certificate =
+            self.protocol.uses_tls() && self.client_auth == SslClientAuth::Required;
+        !self.protocol.uses_sasl() && !needs_certificate
     }
 
     /// Whether its advertised host is this machine for every client.
@@ -190,6 +200,8 @@ pub struct ClusterOptions {
     /// Whether the plain listener is only for the cluster's own clients, because the settings have
     /// none that they can use.
     pub is_plain_listener_internal: bool,
+    /// Whether `listeners` names a host for the plain listener.
+    pub has_named_plain_host: bool,
     /// Whether `listeners` or `advertised.listeners` decide the ports, so that `--port` does not.
     pub has_configured_listeners: bool,
     /// Whether the start prints the listeners, because they follow from Kafka's settings.
@@ -250,6 +262,7 @@ impl Default for ClusterOptions {
             listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
             adds_ipv6_loopback: true,
             is_plain_listener_internal: false,
+            has_named_plain_host: false,
             has_configured_listeners: false,
             describes_listeners: false,
             advertise: None,
@@ -321,43 +334,88 @@ impl ClusterOptions {
                 .to_owned());
         }
 
+        self.move_to_loopback(true, |listener| !listener.is_secured());
+        Ok(())
+    }
+
+    /// With `--secure`, moves the listeners whose clients are super users without a login to
+    /// loopback, except those for which `listeners` names a host. Returns a notice if any has
+    /// moved.
+    pub(crate) fn keep_anonymous_on_loopback(&mut self) -> Option<String> {
+        if !self.is_secure {
+            return None;
+        }
+
+        let is_moved = |one: &ExtraListenerOptions| one.admits_anonymous() && !one.has_named_host;
+        let moved = self.move_to_loopback(!self.has_named_plain_host, is_moved);
+        let (name, port) = moved.first()?;
+        let names = Vec::from_iter(moved.iter().map(|(name, _)| name.as_str())).join(", ");
+        Some(format!(
+            "--secure keeps the listeners without a login on loopback ({names}), because their \
+             clients are super users; a host in the setting listeners opens one, as in \
+             {name}://0.0.0.0:{port}"
+        ))
+    }
+
+    /// Moves some further listeners to loopback, and with `moves_plain` the plain one with its
+    /// second ports. Returns the name and the first port of each that was elsewhere.
+    fn move_to_loopback(
+        &mut self,
+        moves_plain: bool,
+        is_moved: impl Fn(&ExtraListenerOptions) -> bool,
+    ) -> Vec<(String, u16)> {
         let advertised = self.advertised_host();
         let listen = self.listen;
         let loopback = if listen.is_loopback() { listen } else { Ipv4Addr::LOCALHOST.into() };
-        for listener in &mut self.listeners {
-            if listener.is_secured() {
-                listener.listen.get_or_insert(listen);
-                listener.host.get_or_insert_with(|| advertised.clone());
-            } else if !listener.listen.unwrap_or(listen).is_loopback() {
-                listener.listen = Some(loopback);
-                // The default host is that of the plain listener.
-                listener.host.take_if(|host| *host == advertised);
-            }
-        }
 
-        if !listen.is_loopback() {
+        let mut moved = Vec::new();
+        let moves_plain = moves_plain && !listen.is_loopback();
+        if moves_plain {
             self.listen = loopback;
             self.advertise = None;
+            moved.push(("PLAINTEXT".to_owned(), self.first_port));
         }
-        Ok(())
+
+        for listener in &mut self.listeners {
+            if is_moved(listener) && !listener.listen.unwrap_or(listen).is_loopback() {
+                listener.listen = Some(loopback);
+                if listener.host.as_ref().is_none_or(|host| *host == advertised) {
+                    listener.host = Some(loopback.to_string());
+                }
+                moved.push((listener.name.clone(), listener.first_port));
+            } else if moves_plain {
+                // Its defaults were those of the plain listener.
+                listener.listen.get_or_insert(listen);
+                listener.host.get_or_insert_with(|| advertised.clone());
+            }
+        }
+        moved
     }
 
     /// The warning that other machines can use a secured cluster without a login.
     pub fn exposed_plaintext_warning(&self) -> Option<String> {
-        let plain = self
-            .listeners
-            .iter()
-            .filter(|listener| !listener.is_secured())
-            .filter_map(|listener| listener.listen);
-        let open =
-            std::iter::once(self.listen).chain(plain).find(|address| !address.is_loopback())?;
         if !self.listeners.iter().any(ExtraListenerOptions::is_secured) {
             return None;
         }
 
+        let plain = self.listeners.iter().filter(|listener| !listener.is_secured());
+        let mut addresses = plain.filter_map(|listener| listener.listen).chain([self.listen]);
+        if let Some(open) = addresses.rfind(|address| !address.is_loopback()) {
+            return Some(format!(
+                "the plain listener on {open} is open to the network, and its clients are super \
+                 users without a login; --plaintext-loopback keeps it on loopback"
+            ));
+        }
+
+        let is_open = |one: &&ExtraListenerOptions| {
+            self.is_secure
+                && one.admits_anonymous()
+                && !one.listen.unwrap_or(self.listen).is_loopback()
+        };
+        let name = &self.listeners.iter().find(is_open)?.name;
         Some(format!(
-            "the plain listener on {open} is open to the network, and its clients are super users \
-             without a login; --plaintext-loopback keeps it on loopback"
+            "{name} is open to the network, and its clients without a certificate are super users; \
+             ssl.client.auth=required refuses them"
         ))
     }
 

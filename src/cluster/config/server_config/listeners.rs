@@ -97,7 +97,7 @@ fn configure_published(
     let advertised = settings.take(ADVERTISED);
     let protocols = settings.take(PROTOCOLS);
 
-    for list in [listeners, advertised].iter().flatten().filter(|list| !list.is_imported()) {
+    for list in [&listeners, &advertised].into_iter().flatten().filter(|list| !list.is_imported()) {
         let reason = match options.project {
             Some(_) => {
                 "the compose file decides the ports: set its variable, as in --set \
@@ -109,6 +109,7 @@ fn configure_published(
     }
 
     let map = protocols.as_ref().map(|map| map.value.as_str());
+    let specs = listeners.and_then(|list| parse_listeners(&list.value).ok()).unwrap_or_default();
     let mut configured = Vec::new();
     for PublishedListener { name, host, ports } in published {
         let protocol = match listener_protocol(&name, map) {
@@ -121,7 +122,13 @@ fn configure_published(
 
         let host = Some(options.advertise.clone().unwrap_or(host));
         let defaults = ExtraListenerOptions::sasl_ssl(ports.first().copied(), 0);
+        // The address is that of `--listen`, which a host that means loopback does not ask for.
+        let is_beyond_loopback = |spec: &ListenerSpec| {
+            !["", "localhost"].contains(&spec.host.as_str())
+                && !spec.host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+        };
         configured.push(ExtraListenerOptions {
+            has_named_host: specs.iter().any(|spec| spec.name == name && is_beyond_loopback(spec)),
             name,
             protocol,
             host,
@@ -181,6 +188,7 @@ fn parse_configured(
             name: spec.name.clone(),
             protocol,
             listen: Some(listen),
+            has_named_host: !spec.host.is_empty(),
             host: Some(advertised_host(spec, public, listen, is_imported, options)),
             advertised_port: public.map(|public| public.port).filter(|port| *port != spec.port),
             ..ExtraListenerOptions::sasl_ssl(Some(spec.port), spec.port)
@@ -332,6 +340,7 @@ fn choose_plain_listener(options: &mut ClusterOptions, first_own: usize, is_impo
             let plain = options.listeners.remove(first_own + index);
             options.first_port = plain.first_port;
             options.ports = plain.ports;
+            options.has_named_plain_host = plain.has_named_host;
             options.advertise = plain.host;
             options.listen = plain.listen.unwrap_or(options.listen);
         }

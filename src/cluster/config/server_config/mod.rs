@@ -106,6 +106,7 @@ pub fn apply_settings(
     check_replication_factors(options.brokers, &mut settings);
     options.topics.extend(take_topics(&mut settings));
     listeners::apply(&mut options, &mut settings);
+    messages.notices.extend(options.keep_anonymous_on_loopback());
 
     // The remaining settings are for the engine, and are tried on a configuration of it.
     let mut scratch = ClusterConfig::for_timing(options.timing, "", usize::from(options.brokers));

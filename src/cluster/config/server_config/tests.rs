@@ -128,8 +128,12 @@ fn settings_that_describe_what_the_cluster_does_are_accepted_without_a_warning()
         "group.coordinator.rebalance.protocols=classic,consumer,streams,share",
     ]);
     let advertise = Some("localhost".to_owned());
-    let options =
-        ClusterOptions { advertise, has_configured_listeners: true, ..ClusterOptions::default() };
+    let options = ClusterOptions {
+        advertise,
+        has_configured_listeners: true,
+        has_named_plain_host: true,
+        ..ClusterOptions::default()
+    };
     assert_eq!(applied, Ok((options, StartMessages::default())));
 }
 
