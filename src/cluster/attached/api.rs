@@ -31,6 +31,11 @@ impl ClusterApi for AttachedCluster {
         reply
     }
 
+    fn has_private_access(&self) -> bool {
+        let config = &self.inner.options.config;
+        config.account.is_some() || config.has_client_certificate || self.node_command().is_some()
+    }
+
     fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {
         let recording = self.inner.lock_state().build_recording();
         recording.to_bytes()

@@ -29,6 +29,12 @@ pub trait ClusterApi: Send + Sync {
     /// `start 2` until it answers on its port and is unfenced, `wait` until its time is over.
     fn execute(&self, command: Command) -> Reply;
 
+    /// Whether commands run with rights that other users of the machine lack: a login, a client
+    /// certificate or a node command.
+    fn has_private_access(&self) -> bool {
+        false
+    }
+
     /// The recent states of the cluster, as a file that `kafkarium open` shows.
     ///
     /// # Errors

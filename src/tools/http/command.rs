@@ -3,7 +3,7 @@
 //!
 //! Invariants: a request that another site's page can send without permission (a form, plain text)
 //! is refused. At most [`CONCURRENT_COMMANDS_MAX`] commands run at the same time, each on its own
-//! thread.
+//! thread. Without a token, no command runs with the login or the node command of the user.
 //!
 //! Not here: the commands, and access control (`guard`).
 
@@ -91,6 +91,13 @@ pub(super) async fn run_command(
 ) -> Result<CommandReplyJson, HttpError> {
     let CommandRequestBody { line } =
         read_json(request, BODY_BYTES_MAX, r#"{"line": "…"}"#).await?;
+    if !service.has_token && service.api.has_private_access() {
+        let reason = "every user of this machine can reach this port, and commands would use your \
+                      login, client certificate or node command: set KAFKARIUM_HTTP_TOKEN for \
+                      `attach`, and send that token";
+        return Err(HttpError(StatusCode::FORBIDDEN, reason.to_owned()));
+    }
+
     run_blocking(service, move |api| {
         CommandReplyJson::from(execute_line(&line, |command| api.execute(command)))
     })

@@ -76,8 +76,14 @@ impl HttpServer {
         let connections_max = api.max_connections();
         let commands = Arc::new(Semaphore::new(CONCURRENT_COMMANDS_MAX));
         let cluster = Arc::clone(&api);
-        let state =
-            HttpApiState { api, events, commands, report_requests, watermarks: Default::default() };
+        let state = HttpApiState {
+            api,
+            has_token: token.is_some(),
+            events,
+            commands,
+            report_requests,
+            watermarks: Default::default(),
+        };
         let router = routes::router(state, HttpAccessGuard::new(token));
 
         let server = HttpServer::spawn(runtime, listeners, tls, router, connections_max)?;

@@ -20,6 +20,8 @@ pub(super) type ReportRequest = (ClusterReportScope, oneshot::Sender<Arc<Cluster
 /// The state of all handlers.
 pub(super) struct HttpApiState {
     pub(super) api: Arc<dyn ClusterApi>,
+    /// Whether only clients with the token get as far as a handler.
+    pub(super) has_token: bool,
     pub(super) events: Arc<EventBroadcaster>,
     pub(super) commands: Arc<Semaphore>,
     pub(super) report_requests: mpsc::Sender<ReportRequest>,
