@@ -13,6 +13,7 @@ use kafkarium_command::racks::Racks;
 use kafkarium_config::options::{ClusterOptions, port_at};
 use kafkarium_config::owners::FolderOwners;
 use kafkarium_config::retention::StoredRetention;
+use kafkarium_config::security::provisioning::ProvisionedUsers;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_storage::durable_file;
 use kafkarium_storage::files::{self, DataFile};
@@ -69,6 +70,8 @@ struct StoredClusterRoster {
     retention: StoredRetention,
     #[serde(default)]
     owners: FolderOwners,
+    #[serde(default, skip_serializing_if = "ProvisionedUsers::is_empty")]
+    users: ProvisionedUsers,
 }
 
 impl StoredClusterRoster {
@@ -246,6 +249,26 @@ impl ClusterMembershipFile {
         Ok(())
     }
 
+    /// The users that starts have created.
+    pub(crate) fn users(&self) -> &ProvisionedUsers {
+        &self.contents.users
+    }
+
+    /// Stores the record of the users, if it has changed.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub(crate) fn set_users(
+        &mut self,
+        users: ProvisionedUsers,
+    ) -> Result<(), ClusterManifestError> {
+        if self.contents.users == users {
+            return Ok(());
+        }
+        self.contents.users = users;
+        self.save()
+    }
+
     /// Adds a broker.
     ///
     /// # Errors
@@ -395,6 +418,7 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster
         voters,
         retention: StoredRetention { is_complete: true, ..StoredRetention::default() },
         owners: FolderOwners::none(),
+        users: ProvisionedUsers::default(),
     }
 }
 

@@ -11,6 +11,7 @@ use kafkarium_command::ClientLibrary;
 use kafkarium_config::security::cert_resolver::{
     CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth,
 };
+use kafkarium_config::security::provisioning::{ConfiguredUsers, StoredLoginFault};
 use kafkarium_config::security::{client_files, users};
 use kafkarium_faults::{FaultCategory, LoginFault};
 use kafkarium_net::address::format_host_port;
@@ -21,6 +22,7 @@ use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::ids::BrokerId;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -143,27 +145,13 @@ impl LiveCluster {
         Some(HttpsConfig { config: resolver.server_config(), trusted })
     }
 
-    /// Creates the users of `--secure` and of the settings. The cluster has to be ready.
+    /// Creates the users of `--secure` and of the settings that the cluster has never had, and sets
+    /// the passwords that have changed there. The cluster has to be ready.
     ///
     /// # Errors
     /// Why it does not.
     pub fn create_users(&self) -> Result<(), String> {
-        let generated = self.inner.security.as_ref().map(|security| &security.passwords);
-        let generated = generated.filter(|passwords| !passwords.is_empty());
-        let configured = &self.inner.options.users;
-        if generated.is_none() && configured.is_empty() {
-            return Ok(());
-        }
-
-        let admitted = self.inner.connect_plaintext().and_then(|mut transport| {
-            if let Some(passwords) = generated {
-                users::provision_users(passwords, &mut transport)?;
-            }
-            configured.iter().try_for_each(|(user, password)| {
-                users::set_credentials(user, password, &mut transport)
-            })
-        });
-        let Err(reason) = admitted else { return Ok(()) };
+        let Err(reason) = self.inner.provision_users() else { return Ok(()) };
 
         let text = format!("users cannot log in: {reason}");
         self.inner.emit(HostHistoryEvent::FaultBegan {
@@ -177,6 +165,44 @@ impl LiveCluster {
 }
 
 impl Supervisor {
+    fn provision_users(&self) -> Result<(), String> {
+        let generated = self.security.iter().flat_map(|security| &security.passwords);
+        let passwords: BTreeMap<&str, _> = (generated.chain(&self.options.users))
+            .map(|(user, password)| (user.as_str(), password))
+            .collect();
+        if passwords.is_empty() {
+            return Ok(());
+        }
+
+        let transport = &mut self.connect_plaintext()?;
+        let existing = users::fetch_existing_users(self.options.is_secure, transport)?;
+        let cluster_id = self.lock_manifest().cluster_id().to_owned();
+        let was_secure = self.security.as_ref().is_some_and(|one| one.has_earlier_passwords);
+        let configured = ConfiguredUsers { passwords, was_secure, cluster_id: &cluster_id };
+        let plan = self.lock_manifest().users().plan(&configured, &existing);
+
+        self.lock_manifest().set_users(plan.before).map_err(|error| error.to_string())?;
+        if self.options.is_secure {
+            // The rights come first, because a user that logs in without them would be refused.
+            users::grant_default_acls(&plan.created, &existing, transport)?;
+        }
+        for user in &plan.updated {
+            users::set_credentials(user, configured.passwords[user], transport)?;
+        }
+
+        let stored = self.lock_manifest().set_users(plan.after);
+        // A cluster has to start on a full disk. Without a change, the next start decides the same.
+        if plan.updated.is_empty() { Ok(()) } else { stored.map_err(|error| error.to_string()) }
+    }
+
+    /// Stores a user's login fault or its end, because the next start has to heal it.
+    fn store_login_fault(&self, user: &str, fault: Option<StoredLoginFault>) -> Result<(), String> {
+        let mut manifest = self.lock_manifest();
+        let mut users = manifest.users().clone();
+        users.set_fault(user, fault);
+        manifest.set_users(users).map_err(|error| error.to_string())
+    }
+
     /// Gives a broker a new certificate, which has expired if that fault is active.
     ///
     /// # Errors
@@ -214,14 +240,19 @@ impl Supervisor {
         let transport = &mut self.connect_plaintext()?;
         match self.host.with_faults(|faults| faults.login_fault(name)) {
             Some(LoginFault::Locked) => {
+                self.store_login_fault(name, Some(StoredLoginFault::Locked))?;
                 // Brokers refuse to delete credentials that are missing, as after an earlier lock.
                 users::set_credentials(name, &users::generate_password(), transport)?;
                 users::delete_credentials(name, transport)?;
             }
             Some(LoginFault::PasswordChanged) => {
-                users::set_credentials(name, &users::generate_password(), transport)?
+                self.store_login_fault(name, Some(StoredLoginFault::PasswordChanged))?;
+                users::set_credentials(name, &users::generate_password(), transport)?;
             }
-            None => users::set_credentials(name, own, transport)?,
+            None => {
+                users::set_credentials(name, own, transport)?;
+                self.store_login_fault(name, None)?;
+            }
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ pub mod client_files;
 pub(crate) mod files;
 pub mod jwks;
 pub(crate) mod keystore;
+pub mod provisioning;
 pub mod state;
 pub mod subject;
 pub mod users;

@@ -1,9 +1,9 @@
 //! What a cluster with `--secure` or TLS stores in its folder `secure/`, and the settings that it
 //! implies.
 
+use crate::data_dir::SECURITY_FOLDER;
 use crate::options::{ClusterOptions, ExtraListenerOptions};
 use crate::security::authority::CertAuthority;
-use crate::security::cert_resolver::SslClientAuth;
 use crate::security::{files, users};
 use kafkarium_base::config_table::AUTHORIZER;
 use kafkarium_base::secret_keys::DelegationSecretKey;
@@ -13,9 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-/// The folder in that of the cluster's data.
-const SECURITY_FOLDER: &str = "secure";
 
 /// The principal of the plain listener's clients, above all the console.
 const ANONYMOUS: &str = "User:ANONYMOUS";
@@ -31,6 +28,8 @@ pub struct ClusterSecrets {
     pub authority: Arc<CertAuthority>,
     /// By user.
     pub passwords: BTreeMap<String, Secret>,
+    /// Whether these passwords are from an earlier start.
+    pub has_earlier_passwords: bool,
     /// The key that signs delegation tokens, if there are users.
     token_key: Option<DelegationSecretKey>,
 }
@@ -54,8 +53,10 @@ impl ClusterSecrets {
         files::create_private_dir(&folder)?;
         let authority = Arc::new(CertAuthority::open(&folder.join("authority.pem"))?);
 
+        let passwords_file = folder.join("passwords.json");
+        let has_earlier_passwords = options.is_secure && passwords_file.exists();
         let mut passwords = if options.is_secure {
-            users::load_or_create_passwords(&folder.join("passwords.json"))?
+            users::load_or_create_passwords(&passwords_file)?
         } else {
             BTreeMap::default()
         };
@@ -73,7 +74,7 @@ impl ClusterSecrets {
             None
         };
         sync_folder(&folder).map_err(|error| files::error_with_path(&folder, &error))?;
-        Ok(Some(ClusterSecrets { folder, authority, passwords, token_key }))
+        Ok(Some(ClusterSecrets { folder, authority, passwords, has_earlier_passwords, token_key }))
     }
 
     /// The key that signs delegation tokens, unless a setting has another one.
@@ -101,9 +102,7 @@ pub fn add_anonymous_super_user(
         return Ok(());
     }
 
-    let is_anonymous = |listener: &&ExtraListenerOptions| {
-        !listener.protocol.uses_sasl() && listener.client_auth != SslClientAuth::Required
-    };
+    let is_anonymous = |listener: &&ExtraListenerOptions| listener.admits_anonymous();
     if let Some(ExtraListenerOptions { name, .. }) = options.listeners.iter().find(is_anonymous) {
         if !options.is_secure {
             // The console has the rights of that listener's clients.

@@ -4,6 +4,7 @@
 //! existing user gets no new ACLs, so removed ones stay removed.
 
 use super::files;
+use super::provisioning::ExistingUsers;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::CreateAclsRequest;
@@ -46,7 +47,7 @@ const DEFAULT_ACLS: [(&str, ResourceType, Operation); 7] = [
 ];
 
 /// How often a password is hashed: as seldom as Kafka allows, since they are long and random.
-const ITERATIONS: NonZeroU32 = NonZeroU32::new(4_096).expect("more than none");
+pub(super) const ITERATIONS: NonZeroU32 = NonZeroU32::new(4_096).expect("more than none");
 
 /// How many random bytes a password has.
 const PASSWORD_BYTES: usize = 18;
@@ -120,18 +121,19 @@ pub fn delete_credentials(user: &str, transport: &mut dyn Transport) -> Result<(
     scram_users::delete_credentials(user, &scram_users::MECHANISMS, transport)
 }
 
-/// Sets the credentials of all users with a password, and creates the ACLs of those that are new to
-/// the cluster.
+/// The users that have a password or an ACL. `has_acls`: the cluster has an authorizer.
 ///
 /// # Errors
-/// Why the cluster does not.
-pub fn provision_users(
-    passwords: &BTreeMap<String, Secret>,
+/// Why the cluster does not report them.
+pub fn fetch_existing_users(
+    has_acls: bool,
     transport: &mut dyn Transport,
-) -> Result<(), String> {
-    let known = scram_users::describe_credentials(transport)?;
+) -> Result<ExistingUsers, String> {
+    let credentials = scram_users::describe_credentials(transport)?;
+    if !has_acls {
+        return Ok(ExistingUsers { credentials, ..ExistingUsers::default() });
+    }
 
-    // A locked user cannot log in, and is known by its rights.
     let request =
         Request::DescribeAcls(acls::build_describe_request(&AclResourceFilter::default(), None));
     let response =
@@ -139,12 +141,21 @@ pub fn provision_users(
     let Response::DescribeAcls(described) = response else {
         return Err("the answer to DescribeAcls is of another kind".to_owned());
     };
-    let acls = || described.resources.iter().flat_map(|resource| &resource.acls);
-    let is_new = |user: &str| {
-        !known.iter().any(|credential| credential.user == user)
-            && !acls().any(|acl| acl.principal.strip_prefix("User:") == Some(user))
-    };
+    let acls = described.resources.iter().flat_map(|resource| &resource.acls);
+    let users = acls.filter_map(|acl| acl.principal.strip_prefix("User:"));
+    Ok(ExistingUsers { credentials, with_acls: users.map(str::to_owned).collect() })
+}
 
+/// Creates the ACLs of `--secure` for those of `created` that the cluster does not know.
+///
+/// # Errors
+/// Why the cluster does not.
+pub fn grant_default_acls(
+    created: &[&str],
+    existing: &ExistingUsers,
+    transport: &mut dyn Transport,
+) -> Result<(), String> {
+    let is_new = |user: &str| created.contains(&user) && !existing.knows(user);
     let right = |(user, kind, operation): &(&str, ResourceType, Operation)| {
         acls::to_acl_creation(&Acl {
             resource: *kind,
@@ -158,7 +169,6 @@ pub fn provision_users(
     };
     let rights: Vec<_> = DEFAULT_ACLS.iter().filter(|(user, ..)| is_new(user)).map(right).collect();
     if !rights.is_empty() {
-        // The rights come first, because a user that logs in without them would be refused.
         let request = Request::CreateAcls(CreateAclsRequest::default().with_creations(rights));
         let (response, _) = send_idempotent_change(transport, &request)
             .map_err(|error| error.into_message(transport))?;
@@ -172,6 +182,5 @@ pub fn provision_users(
             }
         }
     }
-
-    passwords.iter().try_for_each(|(user, password)| set_credentials(user, password, transport))
+    Ok(())
 }
