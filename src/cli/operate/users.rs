@@ -13,7 +13,7 @@ use clap::{Args, ValueEnum};
 use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
-use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
+use kafkarium_net::scram_users::{DEFAULT_ITERATIONS, PasswordScope};
 use kafkarium_text::{FileSizeLimit, read_utf8_file, read_whole_utf8};
 use std::io::{ErrorKind, IsTerminal};
 use std::num::NonZeroU32;
@@ -27,9 +27,10 @@ pub(super) struct AddUserArgs {
     /// Read the password from a file
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// The SASL mechanism
-    #[arg(long, value_enum, default_value_t = ScramMechanismArg::Sha512)]
-    mechanism: ScramMechanismArg,
+    /// Set the password only for this SASL mechanism [default: SCRAM-SHA-512, and each that the
+    /// user has]
+    #[arg(long, value_enum)]
+    mechanism: Option<ScramMechanismArg>,
     /// The number of SCRAM iterations
     #[arg(long, value_name = "N", default_value_t = DEFAULT_ITERATIONS)]
     iterations: NonZeroU32,
@@ -82,11 +83,15 @@ impl AddUserArgs {
     /// Reads the password, and sets it.
     pub(super) fn run(&self, cluster: &ConnectionArgs, printer: ReplyPrinter) -> CliResult {
         cluster.check_writable()?;
+        let (mechanism, scope) = match self.mechanism {
+            Some(named) => (named.mechanism(), PasswordScope::NamedMechanism),
+            None => (SaslMechanism::ScramSha512, PasswordScope::AllMechanisms),
+        };
         let new = NewScramCredential {
             user: self.name.clone(),
-            mechanism: self.mechanism.mechanism(),
+            mechanism,
             password: read_password(self.password_file.as_ref())?,
         };
-        printer.print(cluster.connect()?.set_scram_password(&new, self.iterations))
+        printer.print(cluster.connect()?.set_scram_password_for(&new, self.iterations, scope))
     }
 }

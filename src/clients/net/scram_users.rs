@@ -33,6 +33,15 @@ pub const DEFAULT_ITERATIONS: NonZeroU32 = NonZeroU32::new(8_192).expect("more t
 /// The mechanisms whose passwords a cluster keeps.
 pub const MECHANISMS: [SaslMechanism; 2] = [SaslMechanism::ScramSha256, SaslMechanism::ScramSha512];
 
+/// The mechanisms for which a new password is set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PasswordScope {
+    /// Only the one that is named.
+    NamedMechanism,
+    /// That one and each that the user has, so that no old password stays valid.
+    AllMechanisms,
+}
+
 /// Turns an error code into a message. For a missing right, it names the right and how to get it.
 fn check_error(
     code: i16,
@@ -171,16 +180,38 @@ fn alter_credentials(
 pub(crate) fn run_set_password(
     new: &NewScramCredential,
     iterations: NonZeroU32,
+    scope: PasswordScope,
     transport: &mut dyn Transport,
-) -> Reply {
+) -> Result<Reply, String> {
     let NewScramCredential { user, mechanism, password } = new;
-    match set_password(user, *mechanism, iterations, password, transport) {
-        Ok(()) => Reply::success_with_data(
-            format!("{user} can log in by {mechanism}."),
-            json!({ "user": user }),
-        ),
-        Err(reason) => Reply::failed(reason),
+    let mut mechanisms = vec![*mechanism];
+    if scope == PasswordScope::AllMechanisms {
+        let existing = fetch_mechanisms(user, transport)?;
+        mechanisms.extend(existing.into_iter().filter(|other| other != mechanism));
     }
+
+    for one in &mechanisms {
+        set_password(user, *one, iterations, password, transport).map_err(|reason| {
+            if one == mechanism {
+                return reason;
+            }
+            format!("{user} has the new password for {mechanism}, but not for {one}: {reason}")
+        })?;
+    }
+    let names = Vec::from_iter(mechanisms.iter().map(|one| one.name())).join(" and ");
+    Ok(Reply::success_with_data(format!("{user} can log in by {names}."), json!({ "user": user })))
+}
+
+/// The mechanisms for which a user has a password.
+fn fetch_mechanisms(
+    user: &str,
+    transport: &mut dyn Transport,
+) -> Result<Vec<SaslMechanism>, String> {
+    let known = describe_credentials(transport)?;
+    let has = |mechanism: &SaslMechanism| {
+        known.iter().any(|one| one.user == user && one.mechanism == mechanism.name())
+    };
+    Ok(MECHANISMS.into_iter().filter(has).collect())
 }
 
 /// Runs a command about SCRAM users.
@@ -211,11 +242,7 @@ fn list_users(transport: &mut dyn Transport) -> Result<Reply, String> {
 }
 
 fn remove_user(name: &str, transport: &mut dyn Transport) -> Result<Reply, String> {
-    let known = describe_credentials(transport)?;
-    let has = |mechanism: &SaslMechanism| {
-        known.iter().any(|one| one.user == name && one.mechanism == mechanism.name())
-    };
-    let mechanisms: Vec<SaslMechanism> = MECHANISMS.into_iter().filter(has).collect();
+    let mechanisms = fetch_mechanisms(name, transport)?;
     if mechanisms.is_empty() {
         return Err(format!("there is no user {name}"));
     }

@@ -188,16 +188,26 @@ impl TcpTransport {
         self.driver.is_auth_failed()
     }
 
-    /// Sets a user's password, hashed `iterations` times.
+    /// Sets a user's password, hashed `iterations` times, and replaces that of its other mechanism.
     pub fn set_scram_password(
         &mut self,
         new: &NewScramCredential,
         iterations: NonZeroU32,
     ) -> Reply {
+        self.set_scram_password_for(new, iterations, scram_users::PasswordScope::AllMechanisms)
+    }
+
+    /// The same for the mechanisms of a scope.
+    pub fn set_scram_password_for(
+        &mut self,
+        new: &NewScramCredential,
+        iterations: NonZeroU32,
+        scope: scram_users::PasswordScope,
+    ) -> Reply {
         if !self.may_change {
             return Reply::failed(READ_ONLY_SCRAM_ERROR);
         }
-        scram_users::run_set_password(new, iterations, self)
+        scram_users::run_set_password(new, iterations, scope, self).unwrap_or_else(Reply::failed)
     }
 
     /// Fails unless a broker has answered, or does so now.
