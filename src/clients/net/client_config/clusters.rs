@@ -132,7 +132,7 @@ impl ClustersFile {
             }
         };
 
-        let has_secret = pairs.iter().any(|(key, text)| is_secret_key(key) && !text.is_empty());
+        let has_secret = pairs.iter().any(|(key, text)| is_secret(key, text));
         if has_secret && self.is_readable_by_others() {
             let path = quote_word(&self.path.to_string_lossy());
             settings.exposure_warning = Some(format!(
@@ -198,7 +198,7 @@ impl ClustersFile {
         self.document.remove(name).is_some()
     }
 
-    /// Writes the file atomically.
+    /// Writes the file atomically. If it has a secret, other users lose their access first.
     ///
     /// # Errors
     /// Why it cannot be written.
@@ -212,7 +212,31 @@ impl ClustersFile {
         }
         // Only its owner can read a new file, which may get passwords.
         fs::OpenOptions::new().append(true).create(true).mode(0o600).open(&self.path)?;
+        if self.is_readable_by_others() && self.has_secret() {
+            self.restrict_to_owner()?;
+        }
         replace_file(&self.path, self.document.to_string()).map(drop)
+    }
+
+    /// Whether any entry has a secret. An invalid entry may have one.
+    fn has_secret(&self) -> bool {
+        self.document.iter().filter_map(|(_, item)| item.as_table_like()).any(|table| {
+            let mut pairs = Vec::new();
+            flatten_table(table, "", &mut pairs).is_err()
+                || pairs.iter().any(|(key, text)| is_secret(key, text))
+        })
+    }
+
+    fn restrict_to_owner(&self) -> io::Result<()> {
+        // The file may have another owner, and some file systems ignore the change.
+        let _ = fs::set_permissions(&self.path, fs::Permissions::from_mode(0o600));
+        if !self.is_readable_by_others() {
+            return Ok(());
+        }
+
+        let reason = "others can read the file, and its permissions cannot be changed, so no \
+                      password is written to it: use a key such as sasl.password.env instead";
+        Err(io::Error::new(io::ErrorKind::PermissionDenied, reason))
     }
 }
 
@@ -232,9 +256,11 @@ fn parse_entry((name, item): (&str, &Item)) -> Option<ClustersFileEntry> {
 }
 
 /// Whether a setting is or contains a password.
-fn is_secret_key(key: &str) -> bool {
-    keys::SECRET_KEYS.contains(&key)
-        || matches!(key, "sasl.jaas.config" | "ssl.keystore.key" | "ssl.key.pem")
+fn is_secret(key: &str, text: &str) -> bool {
+    let has_secret_key = keys::SECRET_KEYS.contains(&key)
+        || matches!(key, "sasl.jaas.config" | "ssl.keystore.key" | "ssl.key.pem");
+    let is_url_with_login = key.ends_with(".url") && text.contains('@');
+    (has_secret_key && !text.is_empty()) || is_url_with_login
 }
 
 /// The values of a table, with the setting names of Kafka's clients: in TOML a dot makes a table.
@@ -333,6 +359,23 @@ mod tests {
         clusters.add("one", &[], None).expect("added");
         clusters.save().expect("saved");
         assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn a_file_that_others_can_read_is_restricted_before_it_gets_a_secret() {
+        for (key, text, expected_mode) in [
+            ("sasl.password.env", "PASSWORD", 0o644),
+            ("sasl.password", "hunter2", 0o600),
+            ("schema.registry.url", "https://ann:hunter2@schemas", 0o600),
+        ] {
+            let (_folder, path) = file("");
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).expect("its owner");
+            let mut clusters = ClustersFile::load(&path).expect("read");
+            clusters.add("one", &[(key.to_owned(), text.to_owned())], None).expect("added");
+            clusters.save().expect("saved");
+            let mode = fs::metadata(&path).expect("there").permissions().mode() & 0o777;
+            assert_eq!(mode, expected_mode, "{key}");
+        }
     }
 
     #[test]
