@@ -1,7 +1,8 @@
 //! `kafkarium resend TOPIC`: sends dead letters back to their original topics, each one once.
 //!
 //! Invariant: the offsets of the sent records are committed for a group in the same transaction;
-//! `kafkarium group describe` shows how many are left.
+//! `kafkarium group describe` shows how many are left. Where those offsets may have expired,
+//! nothing is sent without `--yes`.
 //!
 //! Not here: the headers (`client::dead_letter`) and sending (`tasks::transfer`).
 
@@ -12,6 +13,7 @@ use crate::cli::exit::{CliError, CliResult};
 use crate::cli::remote::connection::ConnectionArgs;
 use crate::cli::remote::name_hints::{UsedName, unknown_name};
 use clap::Args;
+use kafkarium_admin::configs;
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy::{self, OffsetSpec};
 use kafkarium_base::format::format_counted_noun;
@@ -20,6 +22,7 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::parse_topic_name;
 use kafkarium_command::record_filter;
 use kafkarium_command::time::LocalTimeZone;
+use kafkarium_command::values::format_duration_arg;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
 use kafkarium_net::wall_ms;
@@ -31,9 +34,14 @@ use kafkarium_tasks::transfer::{CopyOrResendOutcome, TRANSACTION_TIMEOUT_MS};
 use kafkarium_workload::COMMAND_TIMEOUT;
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+use tokio::runtime::Runtime;
 
 /// How many times in a row the resend is restarted.
 const ATTEMPTS_MAX: u32 = 10;
+/// Kafka's default for `offsets.retention.minutes`.
+const DEFAULT_OFFSETS_RETENTION: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// The text below the options in `--help`.
 const LONG_HELP: &str = "\
@@ -73,6 +81,9 @@ pub(crate) struct DeadLetterResendArgs {
     /// Show the records and their targets, and send nothing
     #[arg(long)]
     dry_run: bool,
+    /// Send also if the group's offsets may have expired, so that old records can be sent twice
+    #[arg(long, short)]
+    yes: bool,
     /// json prints each record
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
@@ -183,9 +194,46 @@ impl DeadLetterResendArgs {
             // Records that retention has deleted count as sent.
             done.add_range(0, start);
             let end = ends.get(&at).copied().unwrap_or(start);
-            Ok((at, DeadLetterResendProgress { done, end }))
+            let has_commit = committed.contains_key(&at);
+            Ok((at, DeadLetterResendProgress { done, has_commit, end }))
         };
         starts.into_iter().map(resend_partition).collect()
+    }
+
+    /// Fails if a partition has no offset, and a dead letter so old that an offset may have
+    /// expired. A dry run only warns.
+    fn check_offsets_not_expired(
+        &self,
+        states: &BTreeMap<TopicPartition, DeadLetterResendProgress>,
+        runtime: &Runtime,
+        shutdown: &AtomicBool,
+    ) -> CliResult {
+        if self.yes || states.values().all(|state| state.has_commit) {
+            return Ok(());
+        }
+
+        let retention =
+            configs::fetch_offsets_retention(&self.group, &mut self.cluster.open_transport()?)
+                .unwrap_or(DEFAULT_OFFSETS_RETENTION);
+        let before_ms = wall_ms() - i64::try_from(retention.as_millis()).unwrap_or(i64::MAX);
+        let connection = self.cluster.connection_config()?;
+        let search = resend::find_untracked_before(&connection, states, before_ms, shutdown);
+        let Some(old) = runtime.block_on(search).map_err(CliError::failed)? else { return Ok(()) };
+
+        let reason = format!(
+            "{} has no offset in {}, whose dead letter at offset {} is older than the {} for which \
+             offsets are kept, so it may have been sent before. Nothing is sent without --yes, \
+             beside which --where can leave out the old records",
+            self.group,
+            old.partition,
+            old.record.offset,
+            format_duration_arg(retention)
+        );
+        if !self.dry_run {
+            return Err(CliError::failed(reason));
+        }
+        output::print_warning(&reason);
+        Ok(())
     }
 
     /// A lock, so that no other process sends dead letters of the topic.
@@ -251,6 +299,9 @@ impl DeadLetterResendArgs {
             }
 
             let states = self.fetch_partition_states()?;
+            if attempt == 1 {
+                self.check_offsets_not_expired(&states, &runtime, &shutdown)?;
+            }
             match runtime.block_on(resend::run_resend(
                 options,
                 lock.as_ref(),

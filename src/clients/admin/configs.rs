@@ -4,6 +4,7 @@
 //!
 //! Not here: the settings and their valid values, which the brokers know.
 
+use super::groups::find_coordinator;
 use super::retry::repeat_at_any_broker;
 use super::{
     AdminError, Transport, check_change_error, check_error, format_counted_noun, send_change,
@@ -25,6 +26,7 @@ use kafkarium_protocol::requests::{
     describe_configs_request,
 };
 use serde_json::{Value, json};
+use std::time::Duration;
 
 /// Kafka's `AlterConfigOp.OpType`.
 const SET: i8 = 0;
@@ -178,6 +180,36 @@ pub(super) fn has_group_overrides(group: &str, transport: &mut dyn Transport) ->
     let settings =
         fetch_settings(&ConfigResourceArg::Group(group.to_owned()), transport).unwrap_or_default();
     settings.iter().any(|setting| setting.config_source == DYNAMIC_GROUP_CONFIG)
+}
+
+/// The effective value of a numeric setting of a topic or a broker; `None` if it cannot be read.
+fn fetch_number(
+    to: DestinationBroker,
+    (resource_type, name): (i8, &str),
+    key: &str,
+    transport: &mut dyn Transport,
+) -> Option<i64> {
+    let fetch = |transport: &mut dyn Transport| {
+        let request = describe_configs_request(resource_type, [name], Some(&[key]));
+        send_request!(transport, to, DescribeConfigs, request)
+    };
+    let response = repeat_at_any_broker(transport, to, fetch).ok()?;
+    let mut configs = response.results.iter().flat_map(|result| &result.configs);
+    configs.find(|config| config.name.as_str() == key)?.value.as_ref()?.parse().ok()
+}
+
+/// The effective value of a numeric setting of a topic; `None` if it cannot be read.
+pub fn fetch_topic_number(topic: &str, key: &str, transport: &mut dyn Transport) -> Option<i64> {
+    fetch_number(DestinationBroker::Any, (TOPIC_RESOURCE, topic), key, transport)
+}
+
+/// How long the coordinator of a group keeps its offsets; `None` if that cannot be read.
+pub fn fetch_offsets_retention(group: &str, transport: &mut dyn Transport) -> Option<Duration> {
+    let broker = with_retries(transport, |transport| find_coordinator(group, transport)).ok()?;
+    let to = DestinationBroker::Broker(broker);
+    let id = broker.to_string();
+    let minutes = fetch_number(to, (BROKER_RESOURCE, &id), "offsets.retention.minutes", transport)?;
+    Some(Duration::from_secs(u64::try_from(minutes).ok()?.saturating_mul(60)))
 }
 
 /// The settings of a topic itself, by name.

@@ -80,6 +80,8 @@ pub struct ResentDeadLetter {
 pub struct DeadLetterResendProgress {
     /// The offsets that were sent, or have no record.
     pub done: ResentDeadLetterOffsets,
+    /// Whether the group had an offset when the resend began.
+    pub has_commit: bool,
     /// The resend stops before this offset.
     pub end: i64,
 }
@@ -116,6 +118,56 @@ struct DeadLetterResender<'a> {
     round_robin: i32,
 }
 
+/// A reader of the committed dead letters in some partitions, after those that are all sent.
+fn open_reader(
+    connection: &ConnectionConfig,
+    partitions: &BTreeMap<TopicPartition, DeadLetterResendProgress>,
+) -> PartitionReader {
+    let options = ConsumerOptions {
+        read_committed: true,
+        end_rule: EndOffsetRule::Listed,
+        reports_gaps: true,
+        ..ConsumerOptions::default()
+    };
+    let mut source = PartitionReader::new(options, connection.clone());
+    for (partition, progress) in partitions {
+        if progress.done.before < progress.end {
+            let consumer = source.consumer();
+            consumer.set_listed_end(partition.clone(), progress.end);
+            consumer.assign(partition.clone(), StartOffset::Offset(progress.done.before), -1);
+        }
+    }
+    source
+}
+
+/// The first dead letter that is older than a time, in milliseconds since 1970, in a partition
+/// without a committed offset. It reads the records, because their timestamps have no order.
+///
+/// # Errors
+/// If they cannot be read, or `is_ending` becomes true.
+pub async fn find_untracked_before(
+    connection: &ConnectionConfig,
+    partitions: &BTreeMap<TopicPartition, DeadLetterResendProgress>,
+    before_ms: i64,
+    is_ending: &AtomicBool,
+) -> Result<Option<ConsumerRecord>, String> {
+    let mut untracked = partitions.clone();
+    untracked.retain(|_, progress| !progress.has_commit);
+
+    let mut source = open_reader(connection, &untracked);
+    while source.consumer().positions().next().is_some() && !source.consumer().is_at_end() {
+        if is_ending.load(Ordering::Acquire) {
+            return Err("interrupted before any record was sent".to_owned());
+        }
+        source.step().await.map_err(|failure| failure.to_text())?;
+        let mut records = source.consumer().take_records().into_iter();
+        if let Some(old) = records.find(|read| read.record.timestamp < before_ms) {
+            return Ok(Some(old));
+        }
+    }
+    Ok(None)
+}
+
 /// Sends dead letters until all are checked, an error occurs, or `is_ending` becomes true. A
 /// transaction commits only while `lock` is held; a dry run needs none. `on_sent` gets each record
 /// after its commit, and returns false to stop.
@@ -127,20 +179,7 @@ pub async fn run_resend(
     is_ending: &AtomicBool,
     on_sent: &mut dyn FnMut(&ResentDeadLetter) -> bool,
 ) -> CopyOrResendOutcome {
-    let options = ConsumerOptions {
-        read_committed: true,
-        end_rule: EndOffsetRule::Listed,
-        reports_gaps: true,
-        ..ConsumerOptions::default()
-    };
-    let mut source = PartitionReader::new(options, config.connection.clone());
-    for (partition, progress) in &partitions {
-        if progress.done.before < progress.end {
-            let consumer = source.consumer();
-            consumer.set_listed_end(partition.clone(), progress.end);
-            consumer.assign(partition.clone(), StartOffset::Offset(progress.done.before), -1);
-        }
-    }
+    let mut source = open_reader(&config.connection, &partitions);
     let mut target = TcpClientDriver::from_config(
         new_transfer_producer(&config.transactional_id),
         config.connection.clone(),
@@ -448,7 +487,11 @@ mod tests {
         let at = TopicPartition::new("dead", 0);
         let partitions: BTreeMap<_, _> = [(
             at.clone(),
-            DeadLetterResendProgress { done: ResentDeadLetterOffsets::default(), end: 9 },
+            DeadLetterResendProgress {
+                done: ResentDeadLetterOffsets::default(),
+                has_commit: false,
+                end: 9,
+            },
         )]
         .into();
         let mut resender =
@@ -474,7 +517,7 @@ mod tests {
         config.filter = RecordFilter::default();
         let mut resender = DeadLetterResender::new(
             &config,
-            [(at.clone(), DeadLetterResendProgress { done, end: 9 })].into(),
+            [(at.clone(), DeadLetterResendProgress { done, has_commit: false, end: 9 })].into(),
             DeadLetterResendStats::default(),
         );
         resender.waiting.extend([1, 2, 3, 6, 7, 8].map(|offset| read(offset, "orders")));
@@ -495,7 +538,11 @@ mod tests {
         let config = config(1);
         let partitions = [(
             TopicPartition::new("dead", 0),
-            DeadLetterResendProgress { done: ResentDeadLetterOffsets::default(), end: 9 },
+            DeadLetterResendProgress {
+                done: ResentDeadLetterOffsets::default(),
+                has_commit: false,
+                end: 9,
+            },
         )]
         .into();
         let mut resender =
