@@ -5,7 +5,8 @@
 //! a process of its own, so that its output does not mix with the events of `serve`.
 //!
 //! Invariants: every line is checked before the cluster starts. A command that has succeeded does
-//! not run again on the same data. No message contains a command's input, which may be a password.
+//! not run again on the same data. One that has failed runs again, so it checks its whole input
+//! before its first write. No message contains a command's input, which may be a password.
 
 use super::init_progress::{CommandChecksums, CommandState, InitProgress};
 use crate::cli::common::progress::{WAIT_NOTICE, with_wait_notice};
@@ -15,11 +16,13 @@ use crate::cli::remote::own_clusters::CLUSTER_NOTICE;
 use crate::cli::{Cli, CliCommand};
 use kafkarium_client::secret::Secret;
 use kafkarium_command::{TopicCommand, habits};
+use kafkarium_config::data_dir::INIT_PROGRESS_FILE;
 use kafkarium_config::security::client_files::CA_FILE;
 use kafkarium_live::LiveCluster;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_storage::durable_file;
 use kafkarium_text::FileSizeLimit;
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
@@ -27,8 +30,8 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// The file in the data folder with the checksums of the commands that have succeeded.
-const DONE_FILE: &str = "init.json";
+/// Set in the process of each command.
+const INIT_COMMAND_VARIABLE: &str = "KAFKARIUM_IS_INIT_COMMAND";
 /// The commands that a file cannot have: they start a cluster, need a terminal, or have no use for
 /// one.
 const REFUSED_COMMANDS: [&str; 13] = [
@@ -50,6 +53,11 @@ const REFUSED_COMMANDS: [&str; 13] = [
 const SEARCHED_RECORDS: &str = "10000";
 /// How often a running command is checked for its end and for a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Whether this process runs a line of an init file.
+pub(crate) fn is_init_command() -> bool {
+    std::env::var_os(INIT_COMMAND_VARIABLE).is_some()
+}
 
 /// How the commands reach the cluster.
 pub(crate) struct InitTarget {
@@ -114,7 +122,7 @@ impl InitFile {
         cluster: &LiveCluster,
         shutdown: &AtomicBool,
     ) -> CliResult {
-        let done_path = target.data_folder.join(DONE_FILE);
+        let done_path = target.data_folder.join(INIT_PROGRESS_FILE);
         let failed = |error| CliError::at_path(ExitStatus::Io, &done_path, error);
         let stored = if target.keeps_data {
             durable_file::read_json_or_backup(&done_path).map_err(failed)?
@@ -172,7 +180,10 @@ impl InitFile {
 
             let is_result =
                 |line: &&str| !line.starts_with(CLUSTER_NOTICE) && !line.starts_with(WAIT_NOTICE);
-            let printed = printed.lines().filter(is_result).collect::<Vec<_>>().join("\n");
+            // The check of an input prints the same warnings as its write.
+            let mut seen = BTreeSet::new();
+            let lines = printed.lines().filter(is_result).filter(|line| seen.insert(*line));
+            let printed = lines.collect::<Vec<_>>().join("\n");
             let printed = printed.trim().trim_start_matches("kafkarium: ");
             if code != ExitStatus::Done {
                 return Err(CliError::new(code, format!("{location}: {printed}")));
@@ -232,6 +243,7 @@ impl InitFile {
             .args(&command.args)
             .current_dir(std::path::absolute(&self.path)?.parent().unwrap_or(Path::new("/")));
         process.stdin(stdin).stdout(Stdio::from(printed.try_clone()?)).stderr(printed.try_clone()?);
+        process.env(INIT_COMMAND_VARIABLE, "1");
         target.export(&mut process);
         if command.parsed.runs_on_host() {
             // The socket names the cluster. The servers may be those of an internal listener, which

@@ -17,7 +17,8 @@ use kafkarium_client::producer::OutgoingRecord;
 use kafkarium_net::wall_ms;
 use kafkarium_workload::job::{GeneratedRecords, NextRecord, RecordSource};
 use std::fs::File;
-use std::io::{self, BufRead, IsTerminal, Read};
+use std::io::{self, BufRead, IsTerminal, Read, Seek};
+use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::sync::mpsc::{self, TryRecvError};
 use tokio::sync::Notify;
@@ -100,6 +101,8 @@ pub(super) struct InputRecords {
     /// The exit status if the input has failed.
     pub(super) failure_status: ExitStatus,
     pub(super) warnings: RecordWarnings,
+    /// The input, if it is a regular file.
+    regular_file: Option<File>,
     parser: InputRecordParser,
     messages: mpsc::Receiver<InputMessage>,
     /// The rest of the last chunk.
@@ -121,15 +124,34 @@ impl InputRecords {
         file: Option<File>,
         parser: InputRecordParser,
     ) -> Result<InputRecords, CliError> {
+        let stdin = io::stdin();
+        let descriptor = file.as_ref().map_or(stdin.as_fd(), File::as_fd).try_clone_to_owned();
+        let regular_file = (descriptor.ok().map(File::from))
+            .filter(|file| file.metadata().is_ok_and(|found| found.is_file()));
         if let Some(file) = file {
-            return InputRecords::spawn(file, parser);
+            return Ok(InputRecords { regular_file, ..InputRecords::spawn(file, parser)? });
         }
 
-        let is_typed = io::stdin().is_terminal();
+        let is_typed = stdin.is_terminal();
         if is_typed {
             output::print_notice("A line is a record. Ctrl-D ends.");
         }
-        Ok(InputRecords { is_typed, ..InputRecords::spawn(io::stdin(), parser)? })
+        Ok(InputRecords { is_typed, regular_file, ..InputRecords::spawn(stdin, parser)? })
+    }
+
+    /// Whether the input can be read a second time.
+    pub(super) fn can_rewind(&self) -> bool {
+        self.regular_file.is_some()
+    }
+
+    /// Reads an input again that has ended.
+    ///
+    /// # Errors
+    /// If it is no regular file, or the operating system gives no thread.
+    pub(super) fn rewind(self) -> Result<InputRecords, CliError> {
+        let mut file = self.regular_file.ok_or(io::Error::from(io::ErrorKind::NotSeekable))?;
+        file.rewind()?;
+        InputRecords::spawn(file, self.parser)
     }
 
     fn spawn(
@@ -155,6 +177,7 @@ impl InputRecords {
             is_typed: false,
             failure_status: ExitStatus::Failed,
             warnings: RecordWarnings::default(),
+            regular_file: None,
             parser,
             messages,
             lines: Bytes::new(),
