@@ -2,7 +2,7 @@
 //! ([`system_tables`](super::system_tables)). SQLite reports unknown names one by one.
 //!
 //! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case
-//! cannot be used together.
+//! cannot be used together. A file hides a topic only if its name ends as that of a table.
 
 use super::context::SqlContext;
 use super::name_clashes::{self, TOPIC_SCHEMA};
@@ -23,6 +23,7 @@ const NO_SUCH_TABLE: &str = "no such table: ";
 
 /// Whether a name ends as that of a CSV file.
 fn has_table_extension(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
     name.ends_with(".csv") || name.ends_with(".tsv")
 }
 
@@ -79,10 +80,26 @@ impl TableCatalog {
         self.tables.contains(name) || self.qualified_tables.contains(name)
     }
 
-    /// The statements with the schema `topic` before each target of an insert that a file hides.
+    /// Whether a name means a file: there is one, and it is not that of a topic, or ends as that of
+    /// a table.
     ///
     /// # Errors
     /// If it is unknown whether there is such a topic.
+    fn means_file(&mut self, name: &str) -> Result<bool, QueryError> {
+        if !Path::new(name).is_file() {
+            return Ok(false);
+        }
+        // Work on such files alone needs no cluster.
+        if has_table_extension(name) || validate_name(name).is_err() {
+            return Ok(true);
+        }
+        Ok(!self.get_or_fetch_topics()?.contains_key(name))
+    }
+
+    /// The statements with the schema `topic` before each target of an insert that a file hides.
+    ///
+    /// # Errors
+    /// If it is unknown whether there is such a topic, or if rows for a file would be lost unread.
     pub(crate) fn qualify_insert_targets(
         &mut self,
         db: &Connection,
@@ -90,23 +107,23 @@ impl TableCatalog {
     ) -> Result<String, QueryError> {
         let mut qualified = sql.to_owned();
         for (offset, name) in name_clashes::insert_targets(sql).into_iter().rev() {
-            if !Path::new(&name).is_file() || db.table_exists(Some("main"), name.as_str())? {
+            if db.table_exists(Some("main"), name.as_str())? || !self.means_file(&name)? {
                 continue;
             }
 
-            let is_topic = if has_table_extension(&name) {
-                // Work on files alone needs no cluster.
-                self.get_or_fetch_topics().is_ok_and(|topics| topics.contains_key(&name))
-            } else {
-                validate_name(&name).is_ok() && self.get_or_fetch_topics()?.contains_key(&name)
-            };
+            let is_topic = validate_name(&name).is_ok()
+                && self.get_or_fetch_topics().is_ok_and(|topics| topics.contains_key(&name));
             if is_topic {
                 qualified.insert_str(offset, &format!(" {TOPIC_SCHEMA}."));
-            } else {
-                self.shared.monitor.warn(format!(
-                    "{name} is a file and no topic, so the inserted rows are not saved"
-                ));
+                continue;
             }
+
+            let loss = format!("{name} is a file and no topic, so the inserted rows are not saved");
+            if !name_clashes::is_read_by_later_statement(&sql[offset..], &name) {
+                let remedy = "create the topic, or write a file with --output csv";
+                return Err(format!("{loss}: {remedy}").into());
+            }
+            self.shared.monitor.warn(loss);
         }
         Ok(qualified)
     }
@@ -136,7 +153,7 @@ impl TableCatalog {
             self.get_or_fetch_topics()?;
             return system_vtab::add_table(db, name).map_err(QueryError::from);
         }
-        if Path::new(name).is_file() {
+        if self.means_file(name)? {
             return self.load_file(db, name);
         }
         if self.get_or_fetch_topics()?.contains_key(name) {
@@ -166,10 +183,7 @@ impl TableCatalog {
     /// Creates the table of a file, and warns if that hides a topic.
     fn load_file(&mut self, db: &Connection, name: &str) -> Result<(), QueryError> {
         // A query of CSV files alone does not wait for a cluster.
-        let may_be_topic =
-            validate_name(name).is_ok() && (!has_table_extension(name) || self.topics.is_some());
-        if may_be_topic && self.get_or_fetch_topics().is_ok_and(|topics| topics.contains_key(name))
-        {
+        if self.topics.as_ref().is_some_and(|topics| topics.contains_key(name)) {
             self.shared.monitor.warn(format!(
                 "{name} is a file and a topic, and the query reads the file: write './{name}' for \
                  the file, or {TOPIC_SCHEMA}.{} for the topic",
@@ -189,7 +203,7 @@ impl TableCatalog {
         name: &str,
     ) -> Result<(), QueryError> {
         // SQLite looks for a bare name in every schema, so the file has to be there first.
-        if Path::new(name).is_file()
+        if self.means_file(name)?
             && name_clashes::reads_bare_name(sql, name)
             && !db.table_exists(None, name)?
         {

@@ -2,6 +2,7 @@
 //! sees each topic, the topics that it has stored for joins, and the records that it inserts.
 
 use super::decoding::{DecodedSqlValue, SqlValueDecoder};
+use super::held_records::HeldRecords;
 use super::json_index::JsonIndexCache;
 use super::lock_unpoisoned;
 use super::monitor::SqlQueryProgressHandle;
@@ -46,6 +47,12 @@ pub(super) struct RunningSqlStatementState {
     /// The fields of `value` that the statement reads, if it does not need the rest.
     pub projected_fields: Option<Vec<String>>,
     pub insert_target: SqlInsertDestination,
+    /// Why the statement may not insert into a topic, if it may not.
+    pub insert_refusal: Option<String>,
+    /// Whether the inserts into all topics are held, and not only those into one with a schema.
+    pub holds_inserts: bool,
+    /// Inserted records that [`SqlContext::commit_inserts`] writes.
+    pub held: Option<HeldRecords>,
     /// Records that were inserted so far.
     inserted: u64,
 }
@@ -188,10 +195,27 @@ impl SqlContext {
         }
 
         let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
+        let refuses_text = self.decoder.refuses_text(&record.topic);
         let mut state = lock_unpoisoned(&self.state);
+        if let Some(reason) = &state.insert_refusal {
+            return Err(format!("nothing is inserted into {}: {reason}", record.topic));
+        }
         writer::assign_partition(&mut record, partitions, state.inserted)?;
         state.inserted += 1;
 
+        // A later row may be refused, and nothing must be written then. The caller that collects
+        // records writes all of them or none.
+        let is_collected = matches!(state.insert_target, SqlInsertDestination::Collected(_));
+        if (refuses_text || state.holds_inserts) && !is_collected {
+            let held = state.held.take().map_or_else(HeldRecords::new, Ok)?;
+            return state.held.insert(held).push(record);
+        }
+        drop(state);
+        self.write_record(record)
+    }
+
+    fn write_record(&self, record: ProducerRecord) -> Result<(), String> {
+        let mut state = lock_unpoisoned(&self.state);
         if matches!(state.insert_target, SqlInsertDestination::Empty) {
             state.insert_target = SqlInsertDestination::Cluster(InsertWriter::open(
                 &self.runtime,
@@ -214,6 +238,11 @@ impl SqlContext {
 
     /// Waits until all inserted records are committed, and returns how many there were.
     pub(super) fn commit_inserts(&self) -> Result<Option<u64>, String> {
+        let held = lock_unpoisoned(&self.state).held.take();
+        if let Some(held) = held {
+            held.release(|record| self.write_record(record))?;
+        }
+
         match std::mem::take(&mut lock_unpoisoned(&self.state).insert_target) {
             SqlInsertDestination::Empty | SqlInsertDestination::Collected(_) => Ok(None),
             SqlInsertDestination::Cluster(writer) => writer.finish(&self.runtime).map(Some),

@@ -5,6 +5,9 @@
 //! stay text, and so does the rest of their column, which is then compared and sorted by value
 //! ([`DIGITS_COLLATION`]). An empty cell is null, and everything else is text, such as `007`.
 //!
+//! A column with numbers has the type `integer` if that changes no cell. SQLite then compares it
+//! with text, such as the keys of a topic, by value.
+//!
 //! If a comma is not the separator, it can be the decimal sign, in a column that has only such
 //! numbers.
 //!
@@ -33,6 +36,10 @@ struct CsvColumnStats {
     /// Some cells would lose digits as numbers.
     loses_digits: bool,
     has_cells: bool,
+    /// Some cells are numbers.
+    has_numbers: bool,
+    /// The type `integer` would change some cells.
+    changes_as_integer: bool,
 }
 
 /// How the cells of a column are converted.
@@ -61,6 +68,17 @@ impl CsvColumnStats {
             normalize_decimal_comma(cell).map(Cow::Owned)
         };
         self.loses_digits |= number.is_some_and(|number| parse_lossless_number(&number).is_none());
+
+        // SQLite turns whole reals into integers, and all text that looks like a number too.
+        let value = parse_lossless_number(cell);
+        self.has_numbers |= value.is_some();
+        self.changes_as_integer |= match value {
+            Some(Value::Real(number)) => number.fract() == 0.0,
+            Some(_) => false,
+            None => {
+                cell.trim().parse::<f64>().is_ok() && cell.bytes().any(|byte| byte.is_ascii_digit())
+            }
+        };
     }
 
     fn cell_conversion(self, separator: u8) -> CsvCellConversion {
@@ -127,10 +145,10 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
         .map(|(title, column)| !title.is_empty() || column.has_cells)
         .collect();
     let column_types: Vec<CsvCellConversion> =
-        stats.into_iter().map(|column| column.cell_conversion(separator)).collect();
+        stats.iter().map(|column| column.cell_conversion(separator)).collect();
     let declared: Vec<String> = (0..titles.len())
         .filter(|column| is_used[*column])
-        .map(|column| declare_column(column, &titles[column], column_types[column]))
+        .map(|column| declare_column(column, &titles[column], stats[column], column_types[column]))
         .collect();
 
     let failed = |error: rusqlite::Error| sqlite_error_message(&error);
@@ -188,7 +206,12 @@ fn scan_columns(
 }
 
 /// The definition of a column in `create table`. One without a title is named by its position.
-fn declare_column(index: usize, title: &str, conversion: CsvCellConversion) -> String {
+fn declare_column(
+    index: usize,
+    title: &str,
+    stats: CsvColumnStats,
+    conversion: CsvCellConversion,
+) -> String {
     let name = if title.is_empty() {
         quote_identifier(&format!("column{}", index + 1))
     } else {
@@ -196,6 +219,9 @@ fn declare_column(index: usize, title: &str, conversion: CsvCellConversion) -> S
     };
     match conversion {
         CsvCellConversion::Digits { .. } => format!("{name} text collate {DIGITS_COLLATION}"),
+        CsvCellConversion::PerCell if stats.has_numbers && !stats.changes_as_integer => {
+            format!("{name} integer")
+        }
         _ => name,
     }
 }
@@ -316,6 +342,22 @@ mod tests {
             query_csv(b"a\n1234567890123456789012\n7\n", all).as_deref(),
             Ok("1234567890123456789012 7")
         );
+    }
+
+    #[test]
+    fn numbers_equal_their_text_if_the_type_integer_changes_no_cell() {
+        let sql = "select group_concat(quote(a), ' ') || ': ' || \
+                   (select count(*) from t where a = cast(1 as text)) from t";
+        for (cells, expected) in [
+            ("1\n2\nA3\n1.5\ninf", "1 2 'A3' 1.5 'inf': 1"),
+            ("1\n0815\nA3", "1 '0815' 'A3': 0"),
+            ("1\n2.0", "1 2.0: 0"),
+            ("1\n+2\nA3", "1 '+2' 'A3': 0"),
+            ("1\n\" 2\"\nA3", "1 ' 2' 'A3': 0"),
+            ("1\n1e999\nA3", "1 '1e999' 'A3': 0"),
+        ] {
+            assert_eq!(query_csv(format!("a\n{cells}").as_bytes(), sql).as_deref(), Ok(expected));
+        }
     }
 
     #[test]

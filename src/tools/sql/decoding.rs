@@ -1,5 +1,8 @@
 //! Decodes the bytes of records to text for SQL, also with schemas, and encodes inserted records
 //! with schema files.
+//!
+//! Invariant: text is never inserted where the registry has a schema, because the topic's consumers
+//! could not decode it.
 
 use super::lock_unpoisoned;
 use bytes::Bytes;
@@ -11,6 +14,7 @@ use rusqlite::ToSql;
 use rusqlite::types::{Assign, ValueRef};
 use serde_json::json;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// A record's key or value as an SQL value.
@@ -43,12 +47,14 @@ impl ToSql for DecodedSqlValue<'_> {
 pub struct SqlValueDecoder {
     schemas: Option<Arc<TopicSchemas>>,
     schema_errors: Mutex<Option<(u64, String)>>,
+    /// Whether the registry has a subject, for those of the topics that got inserts.
+    subjects: Mutex<BTreeMap<String, Result<bool, String>>>,
 }
 
 impl SqlValueDecoder {
     /// A decoder that uses schemas if there are any.
     pub fn new(schemas: Option<Arc<TopicSchemas>>) -> SqlValueDecoder {
-        SqlValueDecoder { schemas, schema_errors: Mutex::default() }
+        SqlValueDecoder { schemas, ..SqlValueDecoder::default() }
     }
 
     /// Decodes the key or the value of a record of a topic.
@@ -91,11 +97,54 @@ impl SqlValueDecoder {
         }
     }
 
+    /// Whether the keys or values of a topic have a schema in the registry, and no schema file.
+    /// The registry is asked once.
+    ///
+    /// # Errors
+    /// If it does not answer.
+    fn has_registered_schema(&self, topic: &str, part: KeyOrValue) -> Result<bool, String> {
+        let Some(schemas) = &self.schemas else { return Ok(false) };
+        let (Some(registry), None) = (&schemas.registry, schemas.file_serializer(topic, part))
+        else {
+            return Ok(false);
+        };
+
+        let mut subjects = lock_unpoisoned(&self.subjects);
+        let known =
+            subjects.entry(format!("{topic}-{}", part.name())).or_insert_with_key(|subject| {
+                registry.find_latest(subject).map(|latest| latest.is_some())
+            });
+        known.clone()
+    }
+
+    /// Whether [`SqlValueDecoder::encode`] refuses text for a topic.
+    pub(super) fn refuses_text(&self, topic: &str) -> bool {
+        [KeyOrValue::Key, KeyOrValue::Value]
+            .into_iter()
+            .any(|part| self.has_registered_schema(topic, part) != Ok(false))
+    }
+
+    fn check_text_allowed(&self, topic: &str, part: KeyOrValue) -> Result<(), String> {
+        let name = part.name();
+        match self.has_registered_schema(topic, part) {
+            Ok(false) => Ok(()),
+            Ok(true) => Err(format!(
+                "{topic} has the registered schema {topic}-{name}, so its consumers cannot decode a \
+                 {name} that is text: with `--schema-registry none`, an insert copies the bytes of \
+                 records, and `kafkarium produce` encodes JSON with a registered schema"
+            )),
+            Err(reason) => Err(format!(
+                "it is unknown whether {topic} has a schema ({reason}): `--schema-registry none` \
+                 writes without that check"
+            )),
+        }
+    }
+
     /// Encodes the key and the value of an inserted record with the schema files of its topic.
     /// `cells` are those of its row: a blob is encoded already.
     ///
     /// # Errors
-    /// Which of them does not fit, and why.
+    /// Which of them does not fit, and why, or is text although it has a registered schema.
     pub(super) fn encode(
         &self,
         record: &mut ProducerRecord,
@@ -108,11 +157,16 @@ impl SqlValueDecoder {
         for (part, cell, bytes) in
             [(KeyOrValue::Key, key, &mut record.key), (KeyOrValue::Value, value, &mut record.value)]
         {
-            if !matches!(cell, ValueRef::Blob(_)) {
-                schemas
-                    .encode_in_place(&record.topic, part, bytes)
-                    .map_err(|reason| format!("{}: {reason}", record.topic))?;
+            if matches!(cell, ValueRef::Blob(_)) {
+                continue;
             }
+            // Encoded bytes are read as text if they happen to be UTF-8.
+            if bytes.as_deref().is_some_and(|text| wire::split_schema_id(text).is_none()) {
+                self.check_text_allowed(&record.topic, part)?;
+            }
+            schemas
+                .encode_in_place(&record.topic, part, bytes)
+                .map_err(|reason| format!("{}: {reason}", record.topic))?;
         }
         Ok(())
     }

@@ -2,7 +2,8 @@
 //!
 //! `catalog.rs` creates the tables that a statement names, and `context.rs` has the state that they
 //! share. `json_operators.rs` evaluates `->` and `->>`, and `projection.rs` finds the fields that a
-//! statement reads. `writer.rs` writes inserted rows to topics.
+//! statement reads. `writer.rs` writes inserted rows to topics, and `held_records.rs` keeps those
+//! that have to wait.
 //!
 //! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the
 //! [`SqlSession`] has another thread for its clients.
@@ -24,6 +25,7 @@ mod csv_table;
 pub mod decoding;
 pub mod follow;
 mod functions;
+mod held_records;
 mod hints;
 mod joins;
 mod json_each;
@@ -56,7 +58,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
-use statement::sqlite_error_message;
+use statement::{count_rollbacks, sqlite_error_message, tokenize};
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
@@ -68,6 +70,9 @@ use tokio::runtime::Runtime;
 
 /// A topic as a module of SQLite.
 const TOPIC_MODULE: Module<TopicVirtualTable> = Module::update_module();
+
+/// Why an insert is refused before a `rollback`.
+const ROLLBACK_REFUSAL: &str = "a rollback follows, which cannot take back the records of a topic";
 
 fn lock_unpoisoned<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Consistent after every operation, even if a thread panicked.
@@ -138,6 +143,8 @@ pub struct SqlSession {
     db: Connection,
     shared: Arc<SqlContext>,
     system_tables: Arc<SystemTableCache>,
+    /// Why no statement may insert into a topic, if none may.
+    insert_refusal: Option<String>,
     // Dropped last: the other fields have tasks on it.
     _runtime: Runtime,
 }
@@ -191,6 +198,7 @@ impl SqlSession {
             db,
             shared,
             system_tables,
+            insert_refusal: None,
             _runtime: runtime,
         })
     }
@@ -198,6 +206,17 @@ impl SqlSession {
     /// Sets the source of the table `kafkarium_facts`.
     pub fn set_event_source(&mut self, event_source: EventRowsFn) {
         self.system_tables.set_event_source(event_source);
+    }
+
+    /// Makes every insert into a topic fail with a reason, before it writes.
+    pub fn refuse_inserts(&mut self, reason: String) {
+        self.insert_refusal = Some(reason);
+    }
+
+    /// Writes inserted records only after the last statement has succeeded, unless the statements
+    /// read their topics.
+    pub fn hold_inserts(&mut self) {
+        lock_unpoisoned(&self.shared.state).holds_inserts = true;
     }
 
     /// Runs statements one after another and shows their results. Its [`SqlQueryProgressHandle`]
@@ -231,6 +250,10 @@ impl SqlSession {
     ) -> Result<(), QueryError> {
         let sql = &self.catalog.qualify_insert_targets(&self.db, sql)?;
         let mut batch = Batch::new(&self.db, sql);
+        let mut rollbacks_left = count_rollbacks(sql);
+        // An earlier run that has failed may have left some.
+        lock_unpoisoned(&self.shared.state).held = None;
+
         while !self.shared.monitor.is_result_partial() {
             self.system_tables.clear();
             let Some(statement) =
@@ -248,6 +271,10 @@ impl SqlSession {
             self.shared.begin_statement(sql);
             self.catalog.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
+            rollbacks_left = rollbacks_left.saturating_sub(count_rollbacks(&text));
+            let rollback_refusal = (rollbacks_left > 0).then(|| ROLLBACK_REFUSAL.to_owned());
+            lock_unpoisoned(&self.shared.state).insert_refusal =
+                self.insert_refusal.clone().or(rollback_refusal);
             lock_unpoisoned(&self.shared.state).projected_fields =
                 projection::projected_fields(&self.db, &text)?;
             let mut materialized = SqlTemporaryTopicTables::materialize_for_statement(
@@ -276,12 +303,30 @@ impl SqlSession {
             }
             result?;
 
-            if let Some(written) = self.shared.commit_inserts().map_err(QueryError::Query)? {
-                rows.on_records_written(written);
+            if !self.may_hold_longer(sql) {
+                self.commit_inserts(rows)?;
             }
             if let Some(gaps) = gaps {
                 return Err(QueryError::Query(format!("the result is incomplete: {gaps}")));
             }
+        }
+        self.commit_inserts(rows)
+    }
+
+    /// Whether inserted records wait for later statements, none of which can miss them.
+    fn may_hold_longer(&self, sql: &str) -> bool {
+        let state = lock_unpoisoned(&self.shared.state);
+        let (true, Some(held)) = (state.holds_inserts, &state.held) else { return false };
+
+        let tokens = tokenize(sql);
+        let is_read = |name: &str| name_clashes::names_apart_from_inserts(&tokens, name);
+        !held.topics.iter().any(|topic| is_read(topic))
+            && !system_tables::table_names().any(is_read)
+    }
+
+    fn commit_inserts(&self, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+        if let Some(written) = self.shared.commit_inserts()? {
+            rows.on_records_written(written);
         }
         Ok(())
     }

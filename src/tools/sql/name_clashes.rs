@@ -1,7 +1,7 @@
 //! Finds a name in the text of statements, for names that both a file and a topic have.
 //!
-//! Such a name alone is the file, and `topic.NAME` is the topic. An insert goes to the topic, so
-//! its target gets that schema before SQLite reads the text.
+//! If such a name ends as that of a table, it alone is the file, and `topic.NAME` is the topic. An
+//! insert goes to the topic, so its target gets that schema before SQLite reads the text.
 
 use super::statement::{tokenize, unquote};
 
@@ -30,6 +30,21 @@ pub(super) fn insert_targets(sql: &str) -> Vec<(usize, String)> {
     let offset_of = |token: &str| token.as_ptr().addr() - sql.as_ptr().addr();
     let named = targets.into_iter().map(|token| (offset_of(token), unquote(token).into_owned()));
     named.filter(|(_, name)| !created.iter().any(|own| unquote(own) == **name)).collect()
+}
+
+/// Whether a statement after the first one may read a table of this name.
+pub(super) fn is_read_by_later_statement(sql: &str, name: &str) -> bool {
+    let tokens = tokenize(sql);
+    let first_end = tokens.iter().position(|token| *token == ";").unwrap_or(tokens.len());
+    names_apart_from_inserts(&tokens[first_end..], name)
+}
+
+/// Whether the tokens have a name anywhere but as the target of an insert.
+pub(super) fn names_apart_from_inserts(tokens: &[&str], name: &str) -> bool {
+    let is_use = |pair: &[&str]| {
+        !is_any_of(pair[0], &["into"]) && unquote(pair[1]).eq_ignore_ascii_case(name)
+    };
+    tokens.windows(2).any(is_use)
 }
 
 /// Whether the statements may read a table of this name without a schema.

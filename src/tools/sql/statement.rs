@@ -66,6 +66,13 @@ pub(super) fn tokenize(sql: &str) -> Vec<&str> {
     tokens
 }
 
+/// How many of the statements are a `rollback`, also to a savepoint.
+pub(super) fn count_rollbacks(sql: &str) -> usize {
+    let tokens = tokenize(sql);
+    let first_words = tokens.split(|token| *token == ";").filter_map(<[&str]>::first);
+    first_words.filter(|word| word.eq_ignore_ascii_case("rollback")).count()
+}
+
 /// The length in bytes of the quoted token that a text begins with. A doubled quote does not end
 /// it.
 fn quoted_len(text: &str, quote: char) -> usize {

@@ -15,6 +15,7 @@ use crate::cli::common::schema_files::SchemaFileArgs;
 use crate::cli::common::signals::register_shutdown_flag;
 use crate::cli::common::{input, output};
 use crate::cli::exit::{CliError, CliResult};
+use crate::cli::hosting::init_file;
 use crate::cli::remote::connection::ConnectionArgs;
 use crate::cli::remote::name_hints::UsedName;
 use crate::cli::remote::registry_url::RegistryUrlArgs;
@@ -119,7 +120,10 @@ impl SqlArgs {
     /// Runs the statements.
     pub(crate) fn run(&self) -> CliResult {
         let sql = self.read_statements()?;
-        if self.follow || may_write(&sql) {
+        // A script may read the other cluster, so it is refused only at an insert into a topic.
+        let may_insert = may_write(&sql) && !self.follow;
+        let refusal = if may_insert { self.cluster.refusal_of_change()? } else { None };
+        if self.follow || (may_insert && refusal.is_none()) {
             self.cluster.choose_for_change()?;
             output::print_warnings(self.cluster.settings()?.partitioner_warning());
         }
@@ -139,6 +143,12 @@ impl SqlArgs {
         );
         let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
+        if let Some(reason) = refusal {
+            session.refuse_inserts(reason);
+        }
+        if init_file::is_init_command() {
+            session.hold_inserts();
+        }
 
         if self.follow {
             let group = self.group.as_deref().map(UsedName::ConsumerGroup);
