@@ -27,6 +27,7 @@ mod machines;
 mod moving_in;
 mod openapi;
 mod produced_batches;
+mod safe_defaults;
 mod schema_files;
 mod schemas;
 mod second_ports;
