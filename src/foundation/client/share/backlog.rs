@@ -106,7 +106,8 @@ impl ShareBacklog {
 
 impl ShareConsumer {
     /// Whether its group has `share.isolation.level=read_committed`; false if the member may not
-    /// read that. `None` until the lookup has ended, which only a member that confirms the end makes.
+    /// read that. `None` until the lookup has ended, which only a member that confirms the end
+    /// makes.
     pub fn is_read_committed(&self) -> Option<bool> {
         self.backlog.is_read_committed
     }
