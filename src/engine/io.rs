@@ -125,8 +125,8 @@ impl Input {
 #[derive(Debug, Clone)]
 pub enum Effect {
     /// Persist all writes of this step, then send [`Input::Persisted`]. With `sync` they have to
-    /// survive a power loss, whatever the durability mode (for votes, and the metadata log of a
-    /// voter).
+    /// survive a power loss, whatever the durability mode (for votes, the metadata log of a voter,
+    /// and `flush.messages`).
     Persist {
         /// Its sequence number, rising by one.
         seq: u64,

@@ -224,6 +224,19 @@ fn topic_config_value(
         .unwrap_or_default()
 }
 
+/// Whether a topic takes the configuration `name` from the brokers' static configuration or from
+/// Kafka's default. `own` has what is set for the topic.
+pub fn inherits_static_value(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    own: Option<&BTreeMap<String, String>>,
+    name: &str,
+) -> bool {
+    let layers = topic_layers(&image.configs, cluster, None, own, name);
+    let source = layers.first().map(|effective| effective.source);
+    matches!(source, Some(ConfigSource::Static | ConfigSource::Default))
+}
+
 /// Whether `min.compaction.lag.ms` is at most `max.compaction.lag.ms`
 /// (`LogConfig.validateTopicLogConfigValues`).
 ///
@@ -493,6 +506,7 @@ fn resolve_topic_config(
         has_own_retention: is_set("retention.ms") || is_set("retention.bytes"),
         segment_bytes: unsigned("segment.bytes").unwrap_or(defaults.segment_bytes),
         segment_ms: unsigned("segment.ms").unwrap_or(defaults.segment_ms),
+        flush_messages: unsigned("flush.messages").unwrap_or(defaults.flush_messages),
         max_message_bytes: value("max.message.bytes").parse().unwrap_or(defaults.max_message_bytes),
         message_timestamp_type: match value("message.timestamp.type").as_str() {
             "LogAppendTime" => TimestampType::LogAppendTime,

@@ -33,7 +33,7 @@ impl TestLog {
     pub(super) fn with_config(config: TopicConfig) -> TestLog {
         let mut harness = StepHarness::new(1);
         let mut log = harness.step(|cx| PartitionLog::create(cx, LOG, PARTITION, "t"));
-        log.configure_segments(&config);
+        log.configure(&config);
         TestLog { harness, log, config }
     }
 

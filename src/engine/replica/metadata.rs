@@ -316,7 +316,7 @@ impl ReplicaManager {
         let ResolvedTopic { name, config } = resolve_topic_config(env, id.topic, configs);
         let dir = self.choose_log_dir(env, id);
         let mut log = PartitionLog::create(cx, self.dirs.allocate_log_id(dir), id, &name);
-        log.configure_segments(&config);
+        log.configure(&config);
         self.partitions.insert(id, Replica::new(log, name, config, 0));
         self.mark_for_maintenance(id);
     }
@@ -340,7 +340,7 @@ impl ReplicaManager {
             id,
         );
 
-        replica.log.configure_segments(&config);
+        replica.log.configure(&config);
         // Shared with the topic's other partitions.
         replica.topic = name;
         replica.config = config;

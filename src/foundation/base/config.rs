@@ -425,6 +425,10 @@ pub struct ClusterConfig {
     /// DescribeConfigs returns them, and topics inherit them where the broker's key is a topic
     /// key's default.
     pub properties: std::collections::BTreeMap<String, String>,
+    /// Settings of topics, by name, that each new topic gets as its own in place of the brokers'
+    /// static value. That value then applies only to the topics that exist already.
+    #[serde(skip)]
+    pub new_topic_configs: std::collections::BTreeMap<String, String>,
     /// `authorizer.class.name`: whether ACLs are checked.
     pub has_authorizer: bool,
     /// `super.users`, `allow.everyone.if.no.acl.found` and `connections.max.reauth.ms`.
@@ -521,6 +525,7 @@ impl ClusterConfig {
             streams: StreamsGroupConfig::for_timing(timing),
             clients: BrokerClientHandlingConfig::default(),
             properties: std::collections::BTreeMap::new(),
+            new_topic_configs: std::collections::BTreeMap::new(),
             has_authorizer: false,
             access: BrokerAuthConfig::default(),
             ssl_principal_mapping_rules: "DEFAULT".to_owned(),
@@ -530,6 +535,16 @@ impl ClusterConfig {
 }
 
 impl ClusterConfig {
+    /// The defaults of brokers that serve other programs. They differ from those of the simulator,
+    /// whose clients and pinned runs need neither Streams groups nor a delay.
+    pub fn for_live_brokers(timing: Timing, cluster_id: &str, brokers: usize) -> ClusterConfig {
+        let mut config = ClusterConfig::for_timing(timing, cluster_id, brokers);
+        config.streams.is_on = true;
+        // kafka-python can lose its assignment if it has joined before it has the topic's metadata.
+        config.group_initial_rebalance_delay_ms = timing.pick(300, 3_000);
+        config
+    }
+
     /// The configuration with a planted bug, only for simulated clusters: no setting leads here,
     /// and a live host never calls it (a test checks the source for that).
     pub fn with_mutant(self, mutant: Option<Mutant>) -> ClusterConfig {
@@ -592,6 +607,7 @@ pub struct TopicConfig {
     pub has_own_retention: bool,
     pub segment_bytes: u64,
     pub segment_ms: u64,
+    pub flush_messages: u64,
     pub max_message_bytes: u32,
     pub message_timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`.
@@ -627,6 +643,7 @@ impl Default for TopicConfig {
             has_own_retention: false,
             segment_bytes: 1024 * 1024 * 1024,
             segment_ms: 604_800_000,
+            flush_messages: i64::MAX.cast_unsigned(),
             max_message_bytes: 1_048_588,
             message_timestamp_type: TimestampType::CreateTime,
             timestamp_before_max_ms: u64::MAX,

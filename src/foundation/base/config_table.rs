@@ -203,7 +203,7 @@ pub static TOPIC_CONFIGS: &[ConfigDef] = &[
     define_topic_config("file.delete.delay.ms", Long, "60000", AtLeast(0), &[define_synonym("log.segment.delete.delay.ms")],
         "How long Kafka waits before it removes a file; without effect here.").without_effect(),
     define_topic_config("flush.messages", Long, I64_MAX, AtLeast(1), &[define_synonym("log.flush.interval.messages")],
-        "After how many records Kafka syncs; without effect here: --durability decides.").without_effect(),
+        "After how many records a replica syncs its log to the disk."),
     define_topic_config("flush.ms", Long, I64_MAX, AtLeast(0),
         &[define_synonym("log.flush.interval.ms"), define_synonym("log.flush.scheduler.interval.ms")],
         "After how long Kafka syncs; without effect here: --durability decides.").without_effect(),
@@ -674,6 +674,22 @@ pub fn find_config_def(scope: ConfigScope, name: &str) -> Option<&'static Config
 /// The elements of a list value.
 pub fn split_list(value: &str) -> impl Iterator<Item = &str> {
     value.split(',').map(str::trim).filter(|element| !element.is_empty())
+}
+
+/// Whether one value of a setting for retention or compaction can delete something that another
+/// value of it keeps.
+pub fn deletes_more(value: &str, other: &str) -> bool {
+    // A negative number means no limit.
+    let limit = |text: &str| {
+        text.parse::<f64>().ok().map(|number| if number < 0.0 { f64::INFINITY } else { number })
+    };
+    if let Some((value, other)) = limit(value).zip(limit(other)) {
+        return value < other;
+    }
+
+    // The rest are cleanup policies, and the switch of the cleaner.
+    let has = |list: &str, word: &str| split_list(list).any(|item| item.eq_ignore_ascii_case(word));
+    ["delete", "compact", "true"].iter().any(|word| has(value, word) && !has(other, word))
 }
 
 #[cfg(test)]

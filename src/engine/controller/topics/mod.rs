@@ -244,6 +244,13 @@ fn plan_topic<'a>(
         };
         configs.insert(key.to_owned(), value.as_str().to_owned());
     }
+    for (key, value) in &draft.config.new_topic_configs {
+        let is_inherited =
+            configs::inherits_static_value(draft.image, draft.config, Some(&configs), key);
+        if is_inherited && !is_internal(name) {
+            configs.insert(key.clone(), value.clone());
+        }
+    }
     validate_topic_configs(draft, &configs)?;
 
     let partitions = if requested.assignments.is_empty() {

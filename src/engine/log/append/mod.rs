@@ -125,7 +125,7 @@ impl PartitionLog {
             self.check_producers(&batches, from_client && !trusts_client)?;
         }
 
-        self.configure_segments(config);
+        self.configure(config);
         let first_offset = self.end_offset;
         for batch in batches {
             let batch =
@@ -311,7 +311,16 @@ impl PartitionLog {
         self.write_epochs(cx, is_new);
 
         let marker = EndTxnMarker::from_batch(&batch);
-        self.write_storage_op(cx, StorageOp::Append { log: self.id, batch });
+        let append = StorageOp::Append { log: self.id, batch };
+        // Leaders and followers count offsets, as `UnifiedLog.append` does for `flush.messages`.
+        self.unflushed_messages += header.next_offset().abs_diff(self.end_offset);
+        if self.unflushed_messages >= self.flush_messages {
+            self.unflushed_messages = 0;
+            cx.write_synced(append);
+        } else {
+            self.write_storage_op(cx, append);
+        }
+
         let unresolved = self.apply_batch_header(&header, cx.wall.0);
         if let (Some(unresolved), Some(marker)) = (unresolved, marker) {
             self.producers.apply_marker_content(unresolved, marker);

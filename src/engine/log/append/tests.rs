@@ -283,3 +283,26 @@ fn the_metadata_log_is_synced_and_has_no_limit_of_size() {
     assert!(matches!(other.harness.take_effects()[0], Effect::Persist { sync: false, .. }));
     assert_eq!(other.log.id(), LOG);
 }
+
+#[test]
+fn the_append_that_reaches_flush_messages_is_synced_on_leaders_and_followers() {
+    let is_synced = |fixture: &mut TestLog| {
+        let effects = fixture.harness.take_effects();
+        effects.iter().any(|effect| matches!(effect, Effect::Persist { sync: true, .. }))
+    };
+    let config = TopicConfig { flush_messages: 3, ..TopicConfig::default() };
+    let mut leader = TestLog::with_config(config.clone());
+    let mut follower = TestLog::with_config(config);
+    let mut other = TestLog::new();
+
+    for (records, expected) in [(1, false), (1, false), (1, true), (2, false), (5, true)] {
+        leader.append_plain(0, records);
+        other.append_plain(0, records);
+        let batch = leader.batches().last().expect("just appended").clone();
+        let log = &mut follower.log;
+        follower.harness.step(|cx| log.append_as_follower(cx, &[batch])).expect("appended");
+
+        let synced = [&mut leader, &mut follower, &mut other].map(is_synced);
+        assert_eq!(synced, [expected, expected, false], "{records} records");
+    }
+}

@@ -71,6 +71,10 @@ pub struct PartitionLog {
     pub(super) pending_writes: VecDeque<PendingWrite>,
     /// Every write is synced, whatever the durability mode: only in the metadata log.
     pub(super) syncs_writes: bool,
+    /// The topic's `flush.messages`.
+    pub(super) flush_messages: u64,
+    /// The offsets that were appended since that count was last reached.
+    pub(super) unflushed_messages: u64,
     pub(super) epochs: LeaderEpochCache,
     /// The stored epochs are outdated, because recovery has truncated or completed them.
     pub(super) has_dirty_epochs: bool,
@@ -106,6 +110,8 @@ impl PartitionLog {
             transactional_end: 0,
             pending_writes: VecDeque::new(),
             syncs_writes: id == LogId::METADATA,
+            flush_messages: u64::MAX,
+            unflushed_messages: 0,
             epochs: LeaderEpochCache::default(),
             has_dirty_epochs: false,
             producers: ProducerStateManager::default(),
@@ -122,7 +128,7 @@ impl PartitionLog {
     }
 
     /// Creates an empty log in the store, with Kafka's defaults for segments until
-    /// [`PartitionLog::configure_segments`].
+    /// [`PartitionLog::configure`].
     pub fn create(
         cx: &mut Ctx<'_>,
         id: LogId,
@@ -137,10 +143,11 @@ impl PartitionLog {
         log
     }
 
-    /// Applies the topic's limits for segments (`segment.bytes`, `segment.ms`). A leader's append
+    /// Applies the topic's `segment.bytes`, `segment.ms` and `flush.messages`. A leader's append
     /// also does it.
-    pub(crate) fn configure_segments(&mut self, config: &TopicConfig) {
+    pub(crate) fn configure(&mut self, config: &TopicConfig) {
         self.segments.configure(config);
+        self.flush_messages = config.flush_messages;
     }
 
     /// Its id in the store.

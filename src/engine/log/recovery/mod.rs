@@ -77,7 +77,7 @@ impl PartitionLog {
         config: &TopicConfig,
     ) -> Result<PartitionLog, LogReadError> {
         let mut log = PartitionLog::empty(info.log, info.partition, info.start_offset);
-        log.configure_segments(config);
+        log.configure(config);
         log.end_offset = info.end_offset;
         log.checkpoints = log.list_checkpoint_offsets(read);
 

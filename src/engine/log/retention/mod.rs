@@ -57,7 +57,7 @@ impl PartitionLog {
         config: &TopicConfig,
     ) -> Option<i64> {
         self.producers.transactions.remove_replicated(high_watermark);
-        self.configure_segments(config);
+        self.configure(config);
         if !config.cleanup_delete {
             return None;
         }
