@@ -3,7 +3,8 @@
 //!
 //! Invariants: a partition without a leader is an error, because the copy would lack it. Settings
 //! that the target refuses are left out and reported, and so are those with which the target would
-//! change or refuse copied records.
+//! change or refuse copied records. No default of the target deletes or changes what the source
+//! keeps.
 //!
 //! Not here: records (`client::copying`) and groups (`groups::offsets`).
 
@@ -16,9 +17,11 @@ use super::{
 use crate::leader_offsets::{LeaderOffsetQueries, ListOffsetsError};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::{
     CreateTopicsRequest, InitProducerIdRequest, ProducerId, TransactionalId,
 };
+use kafkarium_base::config_table::{deletes_more, split_list};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_client::{DestinationBroker, ReadApi};
@@ -39,10 +42,22 @@ const TOPICS_PER_REQUEST: usize = 200;
 /// The default of `max.message.bytes`: a topic's largest batch, in bytes.
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 1_048_588;
 
-/// Settings that are not copied. The first three would change records' timestamps or refuse old
-/// records, the others name brokers of one cluster.
-const EXCLUDED_CONFIGS: [&str; 5] = [
-    "message.timestamp.type",
+const CLEANUP_POLICY: &str = "cleanup.policy";
+const TIMESTAMP_TYPE: &str = "message.timestamp.type";
+/// The value of [`TIMESTAMP_TYPE`] with which records keep their timestamps.
+const CREATE_TIME: &str = "CreateTime";
+
+/// The settings that decide which records are deleted, each with the cleanup policy that uses it.
+const RETENTION_CONFIGS: [(&str, &str); 4] = [
+    ("retention.ms", "delete"),
+    ("retention.bytes", "delete"),
+    ("delete.retention.ms", "compact"),
+    ("min.compaction.lag.ms", "compact"),
+];
+
+/// Settings that are not copied. The first two would refuse old records, the others name brokers of
+/// one cluster.
+const EXCLUDED_CONFIGS: [&str; 4] = [
     "message.timestamp.before.max.ms",
     "message.timestamp.difference.max.ms",
     "leader.replication.throttled.replicas",
@@ -76,6 +91,8 @@ pub struct TopicInfo {
 pub struct TopicConfigs {
     /// The settings of the topic itself.
     pub overrides: Vec<KeyValueArg>,
+    /// The cleanup policy and the retention that it inherits from its brokers, by name.
+    pub inherited_retention: BTreeMap<String, String>,
     /// Its effective `max.message.bytes`.
     pub max_message_bytes: usize,
     /// The age at which its records are deleted, in milliseconds; `None` if they never are.
@@ -91,11 +108,45 @@ impl Default for TopicConfigs {
     fn default() -> TopicConfigs {
         TopicConfigs {
             overrides: Vec::new(),
+            inherited_retention: BTreeMap::new(),
             max_message_bytes: DEFAULT_MAX_MESSAGE_BYTES,
             retention_ms: None,
             is_compacted: false,
             uses_append_time: false,
         }
+    }
+}
+
+impl TopicConfigs {
+    /// The settings for a copy of the topic: its own, and those that it inherits where the target's
+    /// `defaults` would delete more. A default that is not known counts as one that would.
+    pub fn for_copy(&self, defaults: &BTreeMap<String, String>) -> Vec<KeyValueArg> {
+        let setting =
+            |key: &str, value: &str| KeyValueArg { key: key.to_owned(), value: value.to_owned() };
+        let needed_setting = |key: &str| {
+            let value = self.inherited_retention.get(key)?;
+            let is_needed = defaults.get(key).is_none_or(|default| deletes_more(default, value));
+            is_needed.then(|| setting(key, value))
+        };
+
+        let mut settings = self.overrides.clone();
+        settings.extend(needed_setting(CLEANUP_POLICY));
+        let own_policy = settings.iter().find(|own| own.key == CLEANUP_POLICY);
+        let policy = own_policy.map(|own| &own.value).or(defaults.get(CLEANUP_POLICY));
+        let policy = policy.cloned().unwrap_or_default();
+
+        for (key, used_by) in RETENTION_CONFIGS {
+            if split_list(&policy).any(|part| part == used_by) {
+                settings.extend(needed_setting(key));
+            }
+        }
+
+        let keeps_timestamps = setting(TIMESTAMP_TYPE, CREATE_TIME);
+        if defaults.get(TIMESTAMP_TYPE).is_some_and(|default| default != CREATE_TIME) {
+            settings.retain(|own| own.key != TIMESTAMP_TYPE);
+            settings.push(keeps_timestamps);
+        }
+        settings
     }
 }
 
@@ -206,7 +257,20 @@ fn fetch_config_chunk(
             let config = result.configs.iter().find(|config| config.name.as_str() == name);
             config.and_then(|config| config.value.as_deref()).unwrap_or_default()
         };
-        let policy = value_of("cleanup.policy");
+        let decides_retention = |name: &str| {
+            name == CLEANUP_POLICY || RETENTION_CONFIGS.iter().any(|(key, _)| *key == name)
+        };
+        let inherited_retention = result
+            .configs
+            .iter()
+            .filter(|config| config.config_source != DYNAMIC_TOPIC_CONFIG)
+            .filter(|config| decides_retention(&config.name))
+            .filter_map(|config| {
+                Some((config.name.to_string(), config.value.as_ref()?.to_string()))
+            })
+            .collect();
+
+        let policy = value_of(CLEANUP_POLICY);
         let retention_ms = match value_of("retention.ms").parse() {
             Ok(retention_ms @ 0..) if policy.contains("delete") => Some(retention_ms),
             _ => None,
@@ -222,12 +286,13 @@ fn fetch_config_chunk(
                         })
                     })
                     .collect(),
+                inherited_retention,
                 max_message_bytes: value_of("max.message.bytes")
                     .parse()
                     .unwrap_or(DEFAULT_MAX_MESSAGE_BYTES),
                 retention_ms,
                 is_compacted: policy.contains("compact"),
-                uses_append_time: value_of("message.timestamp.type") == "LogAppendTime",
+                uses_append_time: value_of(TIMESTAMP_TYPE) == "LogAppendTime",
             },
         ));
     }
@@ -349,6 +414,23 @@ fn try_list_offsets(
     Ok(found)
 }
 
+/// The settings that a new topic of this name would get by default. There are none if the cluster
+/// does not report them: before Kafka 2.4, or without the rights to create and describe it.
+///
+/// # Errors
+/// If the cluster does not answer.
+pub fn fetch_topic_defaults(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<String, String>, String> {
+    let validated =
+        retry_or_explain(transport, |transport| validate_topic_creation(name, &[], transport))?;
+    let configs = validated.configs.into_iter().flatten();
+    Ok(configs
+        .filter_map(|config| Some((config.name.to_string(), config.value?.to_string())))
+        .collect())
+}
+
 /// Creates a topic with settings of another one. Returns the settings that it does not get.
 ///
 /// # Errors
@@ -363,16 +445,18 @@ pub fn create_topic(
     let (mut wanted, mut left_out): (Vec<KeyValueArg>, Vec<KeyValueArg>) =
         settings.iter().cloned().partition(|setting| is_copied(setting, replicas));
 
-    let error =
-        retry_or_explain(transport, |transport| validate_topic_creation(name, &wanted, transport))?;
+    let mut is_refused = |settings: &[KeyValueArg]| {
+        retry_or_explain(transport, |transport| validate_topic_creation(name, settings, transport))
+            .map(|validated| validated.error_code == ErrorCode::InvalidConfig.code())
+    };
     // The error does not name the setting, so each one is validated alone.
-    if error == ErrorCode::InvalidConfig {
+    if is_refused(&wanted)? {
         for setting in std::mem::take(&mut wanted) {
-            let error = retry_or_explain(transport, |transport| {
-                validate_topic_creation(name, std::slice::from_ref(&setting), transport)
-            })?;
-            (if error == ErrorCode::InvalidConfig { &mut left_out } else { &mut wanted })
-                .push(setting);
+            if is_refused(std::slice::from_ref(&setting))? {
+                left_out.push(setting);
+            } else {
+                wanted.push(setting);
+            }
         }
     }
 
@@ -388,6 +472,7 @@ fn is_copied(setting: &KeyValueArg, replicas: i16) -> bool {
         "min.insync.replicas" => {
             setting.value.parse::<i16>().is_ok_and(|minimal| minimal <= replicas)
         }
+        TIMESTAMP_TYPE => setting.value == CREATE_TIME,
         key => !EXCLUDED_CONFIGS.contains(&key),
     }
 }
@@ -397,7 +482,7 @@ fn validate_topic_creation(
     name: &str,
     settings: &[KeyValueArg],
     transport: &mut dyn Transport,
-) -> Result<ErrorCode, AdminError> {
+) -> Result<CreatableTopicResult, AdminError> {
     let topic = CreatableTopic::default()
         .with_name(to_topic_name(name))
         .with_num_partitions(1)
@@ -418,13 +503,10 @@ fn validate_topic_creation(
         .with_topics(vec![topic]);
     let response = send_request!(transport, DestinationBroker::Any, CreateTopics, request)?;
 
-    let error = response
-        .topics
-        .first()
-        .map_or(ErrorCode::None, |topic| ErrorCode::from_code(topic.error_code));
-    match AdminError::from_code(name, error, None) {
+    let validated = response.topics.into_iter().next().unwrap_or_default();
+    match AdminError::from_code(name, ErrorCode::from_code(validated.error_code), None) {
         failure if failure.is_retriable => Err(failure),
-        _ => Ok(error),
+        _ => Ok(validated),
     }
 }
 
@@ -488,5 +570,45 @@ fn fence_producer(
         ))),
         ErrorCode::TransactionalIdAuthorizationFailed => Ok(denied),
         _ => check_error(transactional_id, response.error_code, None).map(|()| ErrorCode::None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(settings: &str) -> Vec<KeyValueArg> {
+        settings.split_whitespace().map(|setting| setting.parse().expect("KEY=VALUE")).collect()
+    }
+
+    #[test]
+    fn a_copy_gets_an_inherited_setting_only_where_the_target_would_delete_more() {
+        let by_name = |settings: &str| {
+            let usual = parse("cleanup.policy=delete retention.ms=700 retention.bytes=-1");
+            usual.into_iter().chain(parse(settings)).map(|one| (one.key, one.value)).collect()
+        };
+
+        for (source, target, expected) in [
+            ("", "", ""),
+            ("retention.ms=-1", "", "retention.ms=-1"),
+            ("retention.ms=5", "", ""),
+            ("", "retention.ms=5 retention.bytes=9", "retention.ms=700 retention.bytes=-1"),
+            ("", "cleanup.policy=compact", "cleanup.policy=delete"),
+            ("cleanup.policy=compact retention.ms=-1", "", "cleanup.policy=compact"),
+            ("cleanup.policy=compact,delete", "", ""),
+            (
+                "cleanup.policy=compact delete.retention.ms=9",
+                "cleanup.policy=compact delete.retention.ms=1",
+                "delete.retention.ms=9",
+            ),
+            ("", "message.timestamp.type=LogAppendTime", "message.timestamp.type=CreateTime"),
+        ] {
+            let topic =
+                TopicConfigs { inherited_retention: by_name(source), ..TopicConfigs::default() };
+            assert_eq!(topic.for_copy(&by_name(target)), parse(expected), "{source} to {target}");
+        }
+
+        let topic = TopicConfigs { inherited_retention: by_name(""), ..TopicConfigs::default() };
+        assert_eq!(topic.for_copy(&BTreeMap::new()).len(), 3, "unknown defaults");
     }
 }

@@ -102,3 +102,23 @@ fn a_copy_warns_if_its_target_will_delete_the_records() {
     assert_contains(&copy("t"), "so it soon deletes the older ones");
     assert!(!copy("new").contains("warning"));
 }
+
+#[test]
+fn a_new_copy_keeps_what_its_original_keeps_by_the_settings_of_its_brokers() {
+    let start = |flags: &[&str]| crate::support::ServerProcess::start_on(1, flags, |_| ());
+    let shell = Shell(start(&["--set=log.retention.hours=-1"]));
+    let target = start(&[
+        "--set=log.cleanup.policy=compact,delete",
+        "--set=log.message.timestamp.type=LogAppendTime",
+    ]);
+    shell.0.ctl("topic create archive --partitions 1");
+    shell.run("produce archive --format json", r#"{"value":"old","timestamp":1700000000000}"#);
+
+    let copied = shell.run(&format!("copy {} {}", shell.0.bootstrap(), target.bootstrap()), "");
+    assert!(!copied.stderr.contains("warning"), "{copied:?}");
+    let settings = target.ctl("config describe topic archive");
+    for own in ["retention.ms = -1", "cleanup.policy = delete", "timestamp.type = CreateTime"] {
+        assert_contains(&settings, &format!("{own} (topic)"));
+    }
+    assert!(!settings.contains("retention.bytes"), "{settings}");
+}

@@ -236,8 +236,7 @@ impl CopyArgs {
                 .map(|(at, (_, end))| u64::try_from(end - progress[at].0.next_offset).unwrap_or(0));
             let left = left.map(|left| left.min(self.max.unwrap_or(u64::MAX))).sum::<u64>();
             let settings: BTreeMap<&str, &str> = topic
-                .settings
-                .overrides
+                .new_settings
                 .iter()
                 .map(|setting| (setting.key.as_str(), setting.value.as_str()))
                 .collect();
@@ -523,7 +522,7 @@ fn create_missing_topics(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Cl
             &topic.to,
             partitions,
             replicas,
-            &topic.settings.overrides,
+            &topic.new_settings,
             &mut to.open_transport()?,
         );
         let left_out = left_out.map_err(CliError::failed)?;

@@ -15,7 +15,7 @@ use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::copying::CopyCheckpoint;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::positions::{ClampedOffsets, NumericTime};
-use kafkarium_command::values::ConsumeStartPosition;
+use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
 use kafkarium_net::wall_ms;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
@@ -37,6 +37,8 @@ pub(crate) struct TopicCopyPlan {
     pub replication_factor: usize,
     /// Its settings in the source.
     pub settings: TopicConfigs,
+    /// The settings of the target topic, if that has to be created.
+    pub new_settings: Vec<KeyValueArg>,
     /// Whether the target topic exists.
     pub exists: bool,
     /// Whether the source topic has more partitions than the target topic.
@@ -83,6 +85,14 @@ impl CrossClusterCopyPlan {
 
         let exists = |(_, to): &(String, String)| target.topics.contains_key(to);
         let (old, new): (Vec<_>, Vec<_>) = pairs.iter().cloned().partition(exists);
+        let defaults = match new.first() {
+            Some((_, name)) => {
+                topic_copy::fetch_topic_defaults(name, &mut to.open_retrying_transport()?)
+                    .map_err(CliError::failed)?
+            }
+            None => BTreeMap::new(),
+        };
+
         let names = |topics: Vec<(String, String)>| {
             topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>()
         };
@@ -109,13 +119,20 @@ impl CrossClusterCopyPlan {
                     )));
                 }
             }
+
+            let settings = settings.remove(&name).unwrap_or_default();
+            let new_settings = match exists {
+                Some(_) => settings.overrides.clone(),
+                None => settings.for_copy(&defaults),
+            };
             topics.push(TopicCopyPlan {
                 id: topic.id,
                 partition_count: topic.leaders.len(),
                 replication_factor: copy
                     .replication_factor
                     .map_or(topic.replication_factor.min(target.broker_count), usize::from),
-                settings: settings.remove(&name).unwrap_or_default(),
+                settings,
+                new_settings,
                 exists: exists.is_some(),
                 from: name,
                 to,
