@@ -55,6 +55,25 @@ async fn orders_survive_in_a_test_with_several() -> Result<(), Error> {
 }
 
 #[test]
+fn a_topic_that_flushes_each_record_loses_none_without_power() -> Result<(), Error> {
+    let kafka = kit_builder().start()?;
+    kafka.run("topic create pay --partitions 1 --replicas 1 --set flush.messages=1")?;
+    kafka.run("produce pay --count 3")?;
+    kafka.run("powerloss leader of pay-0")?;
+    kafka.run("start killed")?;
+    kafka.wait("high-watermark pay-0 = 3", TIMEOUT)?;
+    assert_eq!(kafka.ledger("pay")?, Ledger { acked: 3, lost: 0 });
+    Ok(())
+}
+
+#[test]
+fn a_new_group_waits_briefly_for_the_metadata_of_its_members() -> Result<(), Error> {
+    let settings = kit_builder().start()?.run("config describe broker 1 --all")?.text;
+    assert!(settings.contains("group.initial.rebalance.delay.ms = 300 "), "{settings}");
+    Ok(())
+}
+
+#[test]
 fn the_ledger_reports_a_loss() -> Result<(), Error> {
     let kafka = kit_builder().start()?;
     kafka.run("topic create orders --partitions 1 --replicas 1")?;

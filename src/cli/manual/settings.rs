@@ -212,7 +212,7 @@ fn is_cluster_assigned(def: &ConfigDef) -> bool {
 /// The default with `--timing lab`, and with `--timing kafka`.
 fn default_values(def: &ConfigDef) -> [String; 2] {
     [Timing::Lab, Timing::Kafka].map(|timing| {
-        let cluster = ClusterConfig::for_timing(timing, "", BROKERS);
+        let cluster = ClusterConfig::for_live_brokers(timing, "", BROKERS);
         let own = if def.synonyms.is_empty() {
             static_config::static_value(&cluster, def.name)
         } else {

@@ -38,7 +38,7 @@ use kafkarium_workload::job::{CollectorLimit, ConsumeJobOptions};
 use kafkarium_workload::{ClockSpeed, DEMO, LoadRecordSource, demo};
 use load::LoadProducerTask;
 use reassigner::ReassignerTask;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 use tail::TailReader;
@@ -77,6 +77,9 @@ struct WorkloadShared {
     clock_ms: Mutex<u64>,
     /// The session timeout of members of groups, in milliseconds.
     session_timeout_ms: u32,
+    /// The topics to which the demo workload writes nothing, because they are too large. `None`
+    /// from its start until the host has measured them, which it waits for.
+    full_demo_topics: Mutex<Option<BTreeSet<String>>>,
     /// Background consumers, by their names: the demo's, and those that commands started.
     consumers: Mutex<BTreeMap<String, BackgroundConsumerTask>>,
 }
@@ -158,6 +161,7 @@ impl WorkloadTasks {
                 speed: Mutex::default(),
                 clock_ms: Mutex::default(),
                 session_timeout_ms: min_timeout_ms.max(demo::SESSION_TIMEOUT_MS),
+                full_demo_topics: Mutex::default(),
                 consumers: Mutex::default(),
             }),
             loads: Mutex::default(),
@@ -222,6 +226,9 @@ impl WorkloadTasks {
             return false;
         }
         drop_ended_if_full(&mut loads, LoadProducerTask::is_running);
+        if matches!(source, LoadRecordSource::Demo(_)) {
+            *lock_ignoring_poison(&self.shared.full_demo_topics) = None;
+        }
         let id = WorkloadId(self.run_id + self.allocate_id());
         loads.insert(
             name.to_owned(),
@@ -246,6 +253,22 @@ impl WorkloadTasks {
                 .for_each(BackgroundConsumerTask::leave);
         }
         names
+    }
+
+    /// Whether the demo workload writes records.
+    pub fn is_demo_running(&self) -> bool {
+        lock_ignoring_poison(&self.loads).get(DEMO).is_some_and(LoadProducerTask::is_running)
+    }
+
+    /// The topics that are too large for further records of the demo workload; `None` until they
+    /// are set after its start.
+    pub fn full_demo_topics(&self) -> Option<BTreeSet<String>> {
+        lock_ignoring_poison(&self.shared.full_demo_topics).clone()
+    }
+
+    /// Sets the [full topics](WorkloadTasks::full_demo_topics).
+    pub fn set_full_demo_topics(&self, topics: BTreeSet<String>) {
+        *lock_ignoring_poison(&self.shared.full_demo_topics) = Some(topics);
     }
 
     /// Stops the demo, and waits a moment for its members to leave their group. Otherwise the first

@@ -311,13 +311,20 @@ impl LoadTaskRunner {
                 driver.client.stop(now);
             }
 
+            let mut is_ready = *has_reader.borrow();
+            if let LoadRecordSource::Demo(scope) = &self.source {
+                let full_topics = lock_ignoring_poison(&self.shared.full_demo_topics);
+                is_ready &= full_topics.is_some();
+
+                let mut scope = scope.clone();
+                scope
+                    .topics
+                    .retain(|topic| !full_topics.iter().flatten().any(|full| full == topic));
+                driver.client.set_source(LoadRecordSource::Demo(scope));
+            }
+
             let speed = *lock_ignoring_poison(&self.shared.speed);
-            driver.client.send_due_records(
-                now,
-                wall_ms(),
-                speed,
-                usize::from(*has_reader.borrow()),
-            );
+            driver.client.send_due_records(now, wall_ms(), speed, usize::from(is_ready));
             if driver.client.is_done(now) {
                 return;
             }

@@ -124,7 +124,7 @@ impl LoadProducer {
         }
     }
 
-    /// Replaces its records, before the first one is sent.
+    /// Replaces the records that it has not sent yet.
     pub fn set_source(&mut self, source: LoadRecordSource) {
         self.source = source;
     }

@@ -1,7 +1,9 @@
 //! The projects whose data a folder has, which it records at each start.
 //!
 //! Invariant: the settings of a compose file or a `server.properties` delete no records of another
-//! project, however the folder was chosen.
+//! project, however the folder was chosen. Only a compose file identifies its project, so other
+//! starts count as one project in a folder that the user has named, and each as its own in the
+//! default folder.
 //!
 //! Not here: the choice of a folder (`project_folder.rs`), and the settings that delete
 //! (`retention.rs`).
@@ -12,7 +14,7 @@ use crate::StartMessages;
 use crate::data_dir::{DataDirError, ROSTER_FILE};
 use crate::options::{ClusterOptions, DataDirLocation};
 use crate::project_folder::is_folder_of;
-use crate::retention::StoredRetention;
+use crate::retention::{StoredRetention, is_in_default_folder_without_project};
 use kafkarium_command::quote_word;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_storage::durable_file;
@@ -141,8 +143,12 @@ impl FolderOwners {
 
         let is_shared =
             others.iter().chain([&own]).any(FolderOwner::is_project) && !others.is_empty();
-        let withheld =
-            if is_shared { retention.protect_existing_topics(options) } else { Vec::new() };
+        // `StoredRetention::apply` protects the other topics of the default folder.
+        let withheld = if is_shared && !is_in_default_folder_without_project(options) {
+            retention.protect_existing_topics(options)
+        } else {
+            Vec::new()
+        };
 
         // Most folders of earlier versions have one project. A start that deletes nothing of them
         // takes them over.
@@ -240,6 +246,7 @@ mod tests {
             project,
             settings: vec![setting],
             imported_keys,
+            data_location: DataDirLocation::Folder("/data".into()),
             ..Default::default()
         };
         let retention = StoredRetention { is_complete: true, ..StoredRetention::default() };

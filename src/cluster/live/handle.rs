@@ -18,9 +18,10 @@ use kafkarium_command::Command;
 use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::ClusterOptions;
-use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind};
 use kafkarium_net::config::SchemaRegistryClientConfig;
-use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_schemas::registry::SchemaRegistry;
 use kafkarium_view::command_history::CommandHistoryEntry;
@@ -302,17 +303,29 @@ impl LiveCluster {
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest
     /// broker's step.
     pub(crate) fn fetch_topic_names(&self) -> BTreeMap<TopicId, String> {
+        let snapshots = self.fetch_partition_snapshots(Vec::new());
+        let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
+        topics.map(|(id, topic)| (*id, topic.name.clone())).collect()
+    }
+
+    /// The metadata of the node that has applied most of it; `None` if none answers.
+    pub(super) fn fetch_newest_image(&self) -> Option<Arc<MetadataImage>> {
+        let snapshots = self.fetch_partition_snapshots(Vec::new());
+        snapshots.into_iter().map(|snapshot| snapshot.image).max_by_key(|image| image.end_offset)
+    }
+
+    /// The snapshots of all running nodes, with their metadata and only these partitions.
+    pub(super) fn fetch_partition_snapshots(
+        &self,
+        partitions: Vec<PartitionId>,
+    ) -> Vec<BrokerSnapshot> {
         let ids: Vec<BrokerId> = self.inner.lock_brokers().keys().copied().collect();
-        let metadata_only = BrokerSnapshotScope {
-            partitions: Some(Vec::new()),
+        let scope = BrokerSnapshotScope {
+            partitions: Some(partitions),
             log_range: None,
             groups: Some(Vec::new()),
         };
-        let scopes = ids.into_iter().map(|id| (id, metadata_only.clone())).collect();
-        let snapshots = self.inner.fetch_snapshots(&scopes);
-
-        let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
-        topics.map(|(id, topic)| (*id, topic.name.clone())).collect()
+        self.inner.fetch_snapshots(&ids.into_iter().map(|id| (id, scope.clone())).collect())
     }
 
     /// Sets the interceptor for the rest of the cluster's life.
@@ -326,7 +339,8 @@ impl LiveCluster {
         );
     }
 
-    /// Offers the held requests to the interceptor again.
+    /// Offers the held requests to the interceptor again, and those that wait for the removal of
+    /// the demo's size limit.
     pub fn retry_held_requests(&self) {
         for slot in self.inner.lock_brokers().values() {
             slot.mailbox.push(BrokerMailboxItem::RetryHeldRequests);

@@ -23,14 +23,16 @@ pub struct InitialTopicsReport {
 }
 
 impl LiveCluster {
-    /// Creates the missing topics of the options, and emits the warnings of its report. The cluster
-    /// has to be ready.
+    /// Gives existing topics a remembered cleanup policy, creates the missing topics of the
+    /// options, and emits the warnings of its report. The cluster has to be ready.
     ///
     /// # Errors
     /// If the operating system gives no thread.
     pub fn create_initial_topics(&self) -> io::Result<InitialTopicsReport> {
         let brokers = i16::try_from(self.inner.broker_ids().len()).expect("a small number");
         let mut report = InitialTopicsReport::default();
+        report.warnings.extend(self.keep_remembered_policy());
+
         for InitialTopic { name, partitions, replicas, config } in self.inner.options.topics.clone()
         {
             let replicas = replicas.map(|count| count.min(brokers));

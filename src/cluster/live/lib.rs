@@ -10,6 +10,8 @@
 //!   options. `initial_topics.rs`, `leadership.rs` and `demo_progress.rs` follow the start of the
 //!   brokers, `startup_gate.rs` holds other programs meanwhile, and `start_error.rs` has the
 //!   errors.
+//! - Records that must stay: `demo_limit.rs` removes the demo's size limit for other clients, and
+//!   `remembered_policy.rs` gives existing topics the cleanup policy of an earlier start.
 //! - Ports: `ports.rs` and `broker_sockets.rs` bind them, and `acceptor.rs` accepts connections up
 //!   to `fd_limit.rs`. `extra_listener.rs` and `advertised.rs` serve further listeners.
 //! - Connections: `socket_server.rs` has those of a broker, and `connection.rs` one of them, with
@@ -49,6 +51,7 @@ mod command_state;
 mod connection;
 mod connection_tasks;
 pub mod data_loss_notices;
+mod demo_limit;
 mod demo_progress;
 pub mod events;
 mod execute;
@@ -72,6 +75,7 @@ mod observer_feed;
 mod ports;
 pub mod procfs;
 mod quotas;
+mod remembered_policy;
 mod request_metrics;
 mod roster;
 mod security;

@@ -269,6 +269,15 @@ impl ClusterMembershipFile {
         self.save()
     }
 
+    /// Stores that every topic which needs the remembered cleanup policy has it as its own.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub(crate) fn forget_cleanup_policy(&mut self) -> Result<(), ClusterManifestError> {
+        self.contents.retention.forget_cleanup_policy();
+        self.save()
+    }
+
     /// Adds a broker.
     ///
     /// # Errors

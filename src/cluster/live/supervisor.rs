@@ -110,6 +110,8 @@ pub struct Supervisor {
     /// The CA, and the users that may log in; `None`: nothing of the cluster is secured.
     pub(super) security: Option<ClusterSecrets>,
     pub(super) config: ClusterConfig,
+    /// The cleanup policy of an earlier start, which existing topics get as their own.
+    pub(super) remembered_policy: Option<KeyValueArg>,
     /// The identity provider's keys at the start; `None`: OAUTHBEARER tokens are unsigned.
     pub(super) jwt_validator: Option<Arc<JwtValidator>>,
     pub(super) commands: Mutex<LiveCommandState>,
@@ -168,9 +170,11 @@ impl Supervisor {
             data.folder(),
             &mut messages,
         );
-        let retention = manifest.retention().apply(&mut options, &mut messages);
+        let is_new_cluster = manifest.earlier_brokers().is_empty();
+        let retention = manifest.retention().apply(&mut options, is_new_cluster, &mut messages);
 
         let mut config = cluster_config(&options, &manifest)?;
+        config.new_topic_configs = retention.new_topic_configs;
         let security =
             ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
         let token_key = security.as_ref().and_then(ClusterSecrets::token_key);
@@ -186,7 +190,7 @@ impl Supervisor {
         messages.warnings.extend(options.exposed_plaintext_warning());
         // Only now: a start that is refused must not add a broker, or change what the next one
         // deletes.
-        manifest.record_start(retention, owners)?;
+        manifest.record_start(retention.stored, owners)?;
 
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -204,6 +208,7 @@ impl Supervisor {
         let supervisor = Arc::new(Supervisor {
             host,
             config,
+            remembered_policy: retention.remembered_policy,
             jwt_validator,
             commands: Mutex::default(),
             slots: Mutex::default(),
@@ -262,6 +267,7 @@ impl Supervisor {
         let weak = Arc::downgrade(self);
         let ticker = std::thread::Builder::new().name("ticker".to_owned()).spawn(move || {
             let mut catch_up = crate::observer_feed::ObserverCatchUp::default();
+            let mut demo_limit = crate::demo_limit::DemoLimitUpkeep::default();
             while let Some(supervisor) = weak.upgrade() {
                 if !supervisor.wait_for_tick() {
                     return;
@@ -271,6 +277,7 @@ impl Supervisor {
                 }
                 supervisor.host.review_busy_brokers();
                 catch_up.on_tick(&supervisor);
+                demo_limit.on_tick(&supervisor);
             }
         })?;
         *self.ticker.lock().unwrap_or_else(PoisonError::into_inner) = Some(ticker);
@@ -983,9 +990,9 @@ fn cluster_config(
     options: &ClusterOptions,
     manifest: &ClusterMembershipFile,
 ) -> Result<ClusterConfig, ClusterStartError> {
+    let brokers = manifest.brokers().len();
     let mut config =
-        ClusterConfig::for_timing(options.timing, manifest.cluster_id(), manifest.brokers().len());
-    config.streams.is_on = true;
+        ClusterConfig::for_live_brokers(options.timing, manifest.cluster_id(), brokers);
     config.log_dirs = manifest.log_dir_count();
     // With racks, consumers read from the replica in theirs.
     config.clients.selects_by_rack = manifest.brokers().iter().any(|member| member.rack.is_some());

@@ -84,3 +84,50 @@ fn the_members_of_the_demo_outlast_a_slow_failover() {
     let mut rebalances = events.lines().filter(|line| line.contains("group_rebalancing"));
     assert_eq!(rebalances.find(|line| line.contains("was silent")), None);
 }
+
+/// The last record of each partition of `orders`.
+fn last_orders(server: &ServerProcess) -> String {
+    server.ctl("consume orders --from -1")
+}
+
+#[test]
+fn the_size_limit_ends_with_the_first_record_of_a_user_and_the_demo_spares_a_large_topic() {
+    let mut server = ServerProcess::start_on(1, &[], |_| ());
+    server.ctl("demo");
+    await_clicks(&server, 10);
+    server.ctl("produce payments --rate 100/s --name load");
+    server.ctl("topic alter clicks --set retention.bytes=7000000");
+    server.ctl("produce clicks --value mine");
+
+    server.ctl("produce orders --partition 0 --key mine --count 5000 --size 1000");
+    let limit_of = |topic: &str| server.ctl(&format!("config describe topic {topic}"));
+    assert!(!limit_of("orders").contains("retention.bytes"));
+    assert_contains(&limit_of("payments"), "retention.bytes = 2900000");
+    assert_contains(&limit_of("clicks"), "retention.bytes = 7000000");
+    assert_contains(&server.ctl("consume orders --partition 0 --max 1"), "orders-0@0 ");
+    eventually("the notice", || server.stderr().contains("size limit").then_some(()));
+    assert_eq!(server.stderr().matches("size limit").count(), 1);
+
+    server.ctl("produce orders --count 200 --size 500000");
+    server.stop_process();
+    server.start_process();
+    let before = last_orders(&server);
+    assert_contains(&server.ctl("demo"), "writes orders, payments and clicks");
+    await_clicks(&server, 30);
+    assert_eq!(last_orders(&server), before);
+
+    server.ctl("topic empty orders");
+    eventually("new orders", || last_orders(&server).contains("customer").then_some(()));
+}
+
+#[test]
+fn a_producer_without_acknowledgements_ends_the_size_limit_of_a_stopped_demo() {
+    let server = ServerProcess::start_on(1, &[], |_| ());
+    server.ctl("demo");
+    await_clicks(&server, 10);
+    server.ctl("produce stop");
+
+    server.ctl("produce orders --key mine --value tea --acks 0");
+    eventually("the record", || server.ctl("consume orders").contains("mine  tea").then_some(()));
+    assert!(!server.ctl("config describe topic orders").contains("retention.bytes"));
+}

@@ -5,6 +5,7 @@ pub mod compaction;
 mod demo;
 mod model;
 mod projects;
+mod retention;
 
 use crate::support::runner::RunToEnd;
 use crate::support::{ServerProcess, kafkarium_command};

@@ -2,10 +2,11 @@
 //! order per key has a meaning; and the members of the group that reads them.
 //!
 //! Invariants: record n is the same in every run. All records of a customer are in one partition of
-//! a topic. Topics keep at most 4 MB per partition, and in a simulated cluster only their last 90
-//! seconds.
+//! a topic. Topics keep at most 4 MB per partition until another client writes to them, and in a
+//! simulated cluster only their last 90 seconds.
 //!
-//! Not here: when records are written (`load`).
+//! Not here: when records are written (`load`), and the removal of the size limit
+//! (`cluster/live/demo_limit.rs`).
 
 mod placement;
 
@@ -38,14 +39,19 @@ const SHARES: [(&str, u64); 3] = [("clicks", 11), ("orders", 6), ("payments", 3)
 const CUSTOMERS: u64 = 240;
 const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
 const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout"];
+/// The setting that keeps its topics small.
+pub const SIZE_LIMIT_CONFIG: &str = "retention.bytes";
+/// It writes to a topic without that limit only while one replica of all partitions together has
+/// fewer bytes than this.
+pub const UNLIMITED_TOPIC_BYTES_MAX: u64 = 100_000_000;
 /// The settings of its topics on a live cluster. With 14 partitions and three replicas they keep at
 /// most 168 MB of records, which leaves room for the databases' overhead within 500 MB. The values
 /// also identify the topics, so they are none that users commonly choose.
 const LIVE_TOPIC_CONFIGS: [(&str, u64); 2] =
-    [("retention.bytes", 2_900_000), ("segment.bytes", 1_100_000)];
+    [(SIZE_LIMIT_CONFIG, 2_900_000), ("segment.bytes", 1_100_000)];
 /// The same in a simulated cluster, and in the data folders of earlier versions.
 const LARGE_TOPIC_CONFIGS: [(&str, u64); 2] =
-    [("retention.bytes", 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
+    [(SIZE_LIMIT_CONFIG, 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
 /// All settings by which its topics are recognised.
 const KNOWN_TOPIC_CONFIGS: [[(&str, u64); 2]; 2] = [LIVE_TOPIC_CONFIGS, LARGE_TOPIC_CONFIGS];
 /// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about
@@ -79,21 +85,34 @@ pub struct DemoScope {
     pub group: &'static str,
 }
 
+/// How many of these settings a topic has.
+fn count_matching(configs: &[(&str, u64)], has_config: impl Fn(&str, &str) -> bool) -> usize {
+    configs.iter().filter(|(name, value)| has_config(name, &value.to_string())).count()
+}
+
+/// Whether a topic still has the size limit that the workload has given it, by its own settings.
+pub fn has_size_limit(has_config: impl Fn(&str, &str) -> bool) -> bool {
+    let [live_limit, _] = LIVE_TOPIC_CONFIGS;
+    // A user may well choose the round limit of earlier versions.
+    count_matching(&[live_limit], &has_config) == 1
+        || count_matching(&LARGE_TOPIC_CONFIGS, &has_config) == LARGE_TOPIC_CONFIGS.len()
+}
+
 /// Whether the workload has created a topic, by the topic's own settings and its oldest records.
 /// The records are read only if the settings leave a doubt.
 pub fn is_own_topic(
     has_config: impl Fn(&str, &str) -> bool,
     read_records: impl FnOnce() -> Vec<DisplayRecord>,
 ) -> bool {
-    let count_matching = |configs: &[(&str, u64); 2]| {
-        configs.iter().filter(|(name, value)| has_config(name, &value.to_string())).count()
-    };
-    // With this short retention, the records of another producer soon replace the workload's.
-    if count_matching(&LIVE_TOPIC_CONFIGS) == LIVE_TOPIC_CONFIGS.len() {
+    // Once another producer has written to it, the topic has no size limit, and its oldest records
+    // may be that producer's.
+    let [_, live_segments] = LIVE_TOPIC_CONFIGS;
+    if count_matching(&[live_segments], &has_config) == 1 {
         return true;
     }
 
-    let matching = KNOWN_TOPIC_CONFIGS.iter().map(count_matching).max().unwrap_or(0);
+    let counts = KNOWN_TOPIC_CONFIGS.iter().map(|configs| count_matching(configs, &has_config));
+    let matching = counts.max().unwrap_or(0);
     // Earlier versions also wrote into the topics of users, so records alone prove nothing.
     if matching == 0 {
         return false;
