@@ -21,6 +21,8 @@ pub(crate) const OUT_OF_SYNC: &str = "○";
 pub(crate) const DEAD: &str = "✕";
 /// Last complete replica, not electable while down.
 pub(crate) const LAST_COPY: &str = "◎";
+/// A replica that is down, and still in the ISR.
+pub(crate) const IN_ISR: &str = "∈";
 /// Needs attention; stalled.
 pub(crate) const ATTENTION: &str = "▲";
 /// Something shrank.
@@ -87,6 +89,7 @@ pub fn ascii_replacement(character: char) -> Option<&'static str> {
         '○' => "o",
         '✕' | '×' => "X",
         '◎' => "e",
+        '∈' => "i",
         '▲' => "!",
         '▼' | '▾' => "v",
         '‖' => "=",

@@ -130,6 +130,9 @@ pub(super) fn draw(
     if in_table.contains(&glyphs::LAG) {
         legend.add(glyphs::LAG, ColorRole::Lag, "replica lag, on a logarithmic scale");
     }
+    if in_table.contains(&glyphs::IN_ISR) {
+        legend.add(glyphs::IN_ISR, ColorRole::Dead, "still in the ISR");
+    }
     legend.add_states(view, layout, table);
     legend.add(glyphs::COLLAPSED, ColorRole::Dim, "collapsed");
     legend.add(glyphs::EXPANDED, ColorRole::Dim, "expanded");

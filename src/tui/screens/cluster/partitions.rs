@@ -393,14 +393,19 @@ impl<'a> PartitionTable<'a> {
                     cell,
                     state.glyph,
                     state.role,
-                    &["dead, metadata says in sync", "dead, in ISR", state.label],
+                    &["dead, metadata says in sync", "dead, in ISR", "in ISR", "ISR"],
                 );
             }
             (ReplicaSyncStatus::Dead, 0) if row.leader.is_none() => {
                 draw_state(pen, cell, state.glyph, state.role, &["dead, no leader", state.label]);
             }
             (_, 0) => draw_state(pen, cell, state.glyph, state.role, &[state.label]),
-            (_, lag) => self.draw_lag(pen, cell, state, lag, false),
+            (_, lag) => {
+                self.draw_lag(pen, cell, state, lag, false);
+                if is_down_in_isr(replica) {
+                    draw_isr_mark(pen, cell);
+                }
+            }
         }
     }
 
@@ -464,7 +469,12 @@ impl<'a> PartitionTable<'a> {
         };
 
         match (counts.lag_max, state.role, counts.leaders) {
-            (1.., ..) => self.draw_lag(pen, cell, state, counts.lag_max, true),
+            (1.., ..) => {
+                self.draw_lag(pen, cell, state, counts.lag_max, true);
+                if !card.state.is_responsive() && counts.out_of_sync < counts.replicas {
+                    draw_isr_mark(pen, cell);
+                }
+            }
             (0, ColorRole::Sync, 0) => {
                 draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label])
             }
@@ -513,6 +523,21 @@ impl<'a> PartitionTable<'a> {
         if is_maximum && is_wide {
             pen.draw_text_right(x + full_bar, number_x, cell.y, "up to ", theme.fg(ColorRole::Dim));
         }
+    }
+}
+
+/// Whether the metadata lists a replica in the ISR although its broker does not serve it.
+fn is_down_in_isr(replica: &ReplicaView) -> bool {
+    use ReplicaSyncStatus::{Dead, Starting, Suspended};
+    replica.in_isr && matches!(replica.role, Dead | Starting | Suspended)
+}
+
+/// `✕∈▆▆▆   38`: between the symbol and the bar of a replica that is down, marks that its leader
+/// still waits for it. In the narrowest column, a long number leaves no room for that.
+fn draw_isr_mark(pen: &mut Pen<'_>, cell: Rect) {
+    let x = cell.x + 1;
+    if pen.buffer.cell((x, cell.y)).is_some_and(|drawn| drawn.symbol() == " ") {
+        pen.draw_text(x, cell.y, 1, glyphs::IN_ISR, pen.theme.bold(ColorRole::Dead));
     }
 }
 
