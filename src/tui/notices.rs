@@ -114,18 +114,25 @@ fn draw_filter(pen: &mut Pen<'_>, model: &Model, input: &Input, row: Rect) {
 /// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller.  u undoes it`
 fn draw_preview(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, row: Rect) {
     let theme = pen.theme;
-    let (severity, effect) = match &pending.forecast.effect {
-        Some(effect) => (effect.severity, effect.text.as_str()),
-        None => (CommandEffectSeverity::Harmless, ""),
+    let (severity, texts) = match &pending.forecast.effect {
+        Some(effect) => (effect.severity, effect.texts()),
+        None => (CommandEffectSeverity::Harmless, Vec::new()),
     };
     let is_refused = severity == CommandEffectSeverity::Refused;
     let (role, glyph) = severity_color_and_glyph(severity);
-    let effect = if effect.is_empty() { String::new() } else { format!("{glyph} {effect}") };
 
     // Nothing has happened yet: the next press does it, unless it is refused.
     let (press, to) = if is_refused { ("", "") } else { ("press ", " to") };
     let action = format!("{to} {}  ", format_action(&pending.forecast.line));
-    let fits = width(press) + width(pending.key) + width(&action) + width(&effect) <= row.width;
+    let room = row.width.saturating_sub(width(pending.key) + width(&action));
+
+    // An effect that does not fit gets a shorter sentence.
+    let texts = texts.iter().filter(|text| !text.is_empty());
+    let forms = Vec::from_iter(texts.map(|text| format!("{glyph} {text}")));
+    let effect = forms.iter().find(|form| width(form) <= room).or(forms.first());
+    let effect = effect.map_or("", String::as_str);
+
+    let fits = width(press) + width(effect) <= room;
     let head = [
         styled(if fits { press } else { "" }, theme.fg(ColorRole::Dim)),
         styled(pending.key, theme.badge_style(ColorRole::Focus)),
@@ -135,7 +142,7 @@ fn draw_preview(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, row: Rect) {
     pen.record_key(Rect { width: x - row.x, ..row }, pending.key);
 
     let cells = row.right() - x;
-    x = pen.draw_text(x, row.y, cells, &truncate_at_word_boundary(&effect, cells), theme.fg(role));
+    x = pen.draw_text(x, row.y, cells, &truncate_at_word_boundary(effect, cells), theme.fg(role));
     if is_refused {
         return;
     }

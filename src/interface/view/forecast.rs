@@ -70,6 +70,18 @@ impl PredictedCommandEffect {
         let text = Vec::from_iter(outcomes.iter().map(PredictedOutcome::sentence)).join(" ");
         Some(PredictedCommandEffect { severity, text, outcomes })
     }
+
+    /// Its text, and then ever shorter forms of it.
+    pub fn texts(&self) -> Vec<String> {
+        let mut texts = vec![self.text.clone()];
+        let short = Vec::from_iter(self.outcomes.iter().map(PredictedOutcome::short_sentence));
+        texts.extend((1..=short.len()).rev().map(|count| short[..count].join(" ")));
+
+        // Any other text loses its last sentences, and then the clause after a colon.
+        let ends = self.text.rmatch_indices(". ").chain(self.text.rmatch_indices(": "));
+        texts.extend(ends.map(|(end, _)| format!("{}.", &self.text[..end])));
+        texts
+    }
 }
 
 impl PredictedOutcome {
@@ -83,6 +95,23 @@ impl PredictedOutcome {
                 CommandEffectSeverity::Notice
             }
             Self::ControllerMoves(_) | Self::UnderReplicated(_) => CommandEffectSeverity::Notice,
+        }
+    }
+
+    /// The outcome in as few words as possible.
+    fn short_sentence(&self) -> String {
+        match self {
+            Self::QuorumLost { .. } | Self::QuorumMissing => "No controller.".to_owned(),
+            Self::NotServing(_) => "No service without a controller.".to_owned(),
+            Self::NoLeader(names) => format!("No leader in {}.", format_partition_names(names)),
+            Self::BelowMinIsr(names) | Self::WritesStop(names) => {
+                format!("No acks=all in {}.", format_partition_names(names))
+            }
+            Self::NewLeaders(names) => format!("New leader in {}.", format_partition_names(names)),
+            Self::UnderReplicated(names) => {
+                format!("{} under-replicated.", format_partition_names(names))
+            }
+            Self::Fenced(_) | Self::ControllerMoves(_) => self.sentence(),
         }
     }
 
