@@ -158,8 +158,10 @@ impl DamageReport {
                 missing.is_lost == is_lost && missing.is_certain == is_certain
             });
             let Some(list) = format_missing(of_kind, names) else { continue };
+            let is_one_offset = list.starts_with("offset ") && !list.contains(" and ");
+            let are = if is_one_offset { "is" } else { "are" };
             clauses.push(match (is_lost, is_certain) {
-                (true, true) => format!("{list} are lost: no other replica is complete"),
+                (true, true) => format!("{list} {are} lost: no other replica is complete"),
                 (true, false) => format!("{list} may be lost: no other replica is complete"),
                 (false, true) => format!("broker {broker} lacks {list}"),
                 (false, false) => format!("broker {broker} may lack {list}"),
@@ -192,6 +194,9 @@ fn format_missing<'a>(
             None => format!("{}-{}", id.topic, id.partition),
         };
         items.push(match missing.until {
+            Some(until) if until - missing.from == 1 => {
+                format!("offset {} of {name}", missing.from)
+            }
             Some(until) => format!("offsets {} to {} of {name}", missing.from, until - 1),
             None => format!("offsets from {} on of {name}", missing.from),
         });
@@ -260,6 +265,20 @@ mod tests {
               records of 50 internal partitions"]
         );
         assert!(lines(&mut notices, joined + COLLECTION_MAX).is_empty());
+    }
+
+    #[test]
+    fn a_single_lost_offset_is_singular() {
+        let mut notices = DataLossNotices::default();
+        let start = Instant::now();
+        let partition = PartitionId::new(ORDERS, 0);
+        let lost =
+            EventKind::LeadsWithLoss { partition, from: 60, until: Some(61), is_certain: true };
+        notices.record_broker_event(BROKER, &lost, start);
+        assert_eq!(
+            lines(&mut notices, start + QUIET_TIME),
+            ["offset 60 of orders-0 is lost: no other replica is complete"]
+        );
     }
 
     #[test]

@@ -66,6 +66,14 @@ pub(super) fn add_heading(scene: &mut Scene, input: &SceneInput<'_>) {
     let name = truncate_partition_name(&name, row.width / 3);
     let mut free = skip_columns(scene.add_text(row, &name, ColorRole::Text, true), 2);
     if let Some((text, role)) = describe_records(input) {
+        // The counts are those of the whole topic.
+        let has_others = input.view.scene.as_ref().is_some_and(|topic| topic.partition_count > 1);
+        let text = if has_others && input.geometry.partitions.len() == 1 {
+            let topic = truncate_partition_name(&partition.name.topic, row.width / 6);
+            format!("topic {topic}: {text}")
+        } else {
+            text
+        };
         free = skip_columns(scene.add_text(free, &text, role, role == ColorRole::Dead), 2);
     }
 

@@ -297,6 +297,7 @@ fn go_to_event(model: &mut Model, event: u64, at_ms: u64) {
 
 fn return_to_present(model: &mut Model) {
     model.past = None;
+    model.toasts.retain(|toast| toast.body != RETURN_HINT);
     model.cluster.focus_partitions();
 }
 

@@ -132,6 +132,9 @@ fn changes_in_the_past_are_rejected_with_a_message() {
             console.cluster.submitted.is_empty() && console.model.pending_confirm.is_none(),
             "{keys}"
         );
+
+        console.press(KeyCode::End);
+        assert!(!console.text().contains("changed in the past"), "{keys}: {}", console.text());
     }
     let mut console = console(160, 45);
     console.keys("[");

@@ -284,6 +284,20 @@ fn a_log_keeps_the_values_that_fit_when_it_grows() {
 }
 
 #[test]
+fn the_picture_of_one_partition_names_the_topic_of_its_count() {
+    let home = tempfile::tempdir().expect("a folder");
+    let commands = "topic create pay --partitions 3 --replicas 3\n\
+        produce pay --rate 20/s --key k%n\nrun 3s\nscreenshot slide.txt";
+    fs::write(home.path().join("talk.md"), script("needs: 5 brokers", commands)).expect("written");
+    let options = ["play", "talk.md", "--picture", "--screenshots=.", "--size=80x24"];
+    let ended = run_with_stdin(home.path(), &options, "");
+    assert_eq!(ended.code, Some(0), "{}", ended.printed());
+
+    let slide = fs::read_to_string(home.path().join("slide.txt")).expect("a slide");
+    assert!(slide.contains("pay-0  topic pay: "), "{slide}");
+}
+
+#[test]
 fn a_suspended_leader_is_resumed_by_its_role() {
     for role in ["leader of t-0", "suspended"] {
         let commands = format!(
