@@ -694,6 +694,11 @@ impl Truth {
             let earlier = previous
                 .and_then(|previous| previous.high_watermark(*id))
                 .map_or(0, |range| *range.end());
+            // A leader with a slow disk still commits what its followers had before it was replaced.
+            let earlier = self
+                .acting_leaders(*id)
+                .map(|leader| leader.high_watermark)
+                .fold(earlier, i64::max);
 
             // After an unclean election, the log can end below the earlier high watermark.
             let leader = self.acting_leaders(*id).max_by_key(|leader| leader.leader_epoch);
