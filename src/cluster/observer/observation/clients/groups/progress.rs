@@ -292,7 +292,13 @@ impl ObservedGroup {
         let is_unassigned = self.state == GroupState::Stable && self.unassigned.contains(key);
         let is_overdue = (is_unassigned && waited_ms >= STUCK_AFTER_MS)
             || commits.is_stuck(self.commit_interval_ms, self.checked_at_ms());
-        if is_overdue { (waited_ms / 1_000).max(1) * 1_000 } else { 0 }
+
+        // A loop of rebalances is found sooner. A whole second would date the wait before its start.
+        match waited_ms {
+            _ if !is_overdue => 0,
+            0..1_000 => waited_ms.max(1),
+            _ => waited_ms / 1_000 * 1_000,
+        }
     }
 
     /// How it fails to advance in a partition; `None` if it does not.
