@@ -273,7 +273,7 @@ fn draw_sim_info(
 fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
     let host = format!("{} · {}", view.host.name, pluralize(view.brokers.len() as u64, "broker"));
-    let all = &working_servers_first(view).join(",");
+    let all = &view.host.working_servers_first(&view.brokers).join(",");
     let first = first_working_server(view);
     let more = all.split(',').count().saturating_sub(1);
     let short = if more > 0 { format!("{first} +{more}") } else { first.to_string() };
@@ -341,19 +341,7 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
 
 /// The first bootstrap server whose broker is not known to be down, or else the first of all.
 pub(crate) fn first_working_server(view: &ClusterView) -> &str {
-    working_servers_first(view)[0]
-}
-
-/// The bootstrap servers, at least one, with those last whose brokers are known to be down.
-fn working_servers_first(view: &ClusterView) -> Vec<&str> {
-    let is_down = |server: &&str| {
-        let port = server.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-        view.brokers.iter().any(|card| Some(card.port) == port && !card.state.is_responsive())
-    };
-
-    let mut servers = Vec::from_iter(view.host.bootstrap_servers.split(','));
-    servers.sort_by_key(is_down);
-    servers
+    view.host.working_servers_first(&view.brokers)[0]
 }
 
 /// `localhost:9092–9096` for servers of one host with ports in a row.

@@ -447,13 +447,22 @@ impl AttachedObserverState {
     }
 }
 
+impl AttachedObserverState {
+    /// The options for Kafka's own tools, with the address that the console's header shows.
+    pub(super) fn kafka_tool_options(&self) -> String {
+        let mut host = self.observer.cluster_info();
+        host.attached = Some(self.coverage.attached.clone());
+        host.kafka_tool_options(&self.observer.broker_cards(0))
+    }
+}
+
 impl AttachedCluster {
     /// The preview of a command, if it is destructive or has a side effect on other users.
     pub(super) fn preview_if_destructive(&self, command: &Command) -> Option<DeleteCommandPreview> {
         let side_effect = self.preview_side_effect(command);
         let now_ms = self.inner.now_ms();
         let mut observed = self.inner.lock_state();
-        let server = self.inner.options.config.kafka_tool_options();
+        let server = observed.kafka_tool_options();
         let mut preview = side_effect
             .or_else(|| preview_destructive_command(command, &observed.observer, &server))?;
         preview.users.extend(observed.unknown_consumers_warning(command));

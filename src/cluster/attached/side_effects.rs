@@ -69,7 +69,7 @@ impl AttachedCluster {
         }
 
         let effect = observed.effect_of_settings(&command)?.to_owned();
-        let server = self.inner.options.config.kafka_tool_options();
+        let server = observed.kafka_tool_options();
         let preview = preview_config_change(&command, &observed.observer, &server)?;
         Some(DeleteCommandPreview { effect, ..preview })
     }

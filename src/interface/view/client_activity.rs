@@ -24,6 +24,9 @@ pub struct ClientActivity {
     pub members: Vec<MemberSummary>,
     /// The worst value in each column of the timeline, the oldest first; `None` if none is known.
     pub charts: BTreeMap<ChartSubject, Vec<Option<u64>>>,
+    /// The topics with a partition that would acknowledge no write with `acks=all`, each with the
+    /// number of the first one. An attached cluster reports none.
+    pub outages: BTreeMap<Arc<str>, i32>,
 }
 
 /// The clients with one client id that have written records lately.

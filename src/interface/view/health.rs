@@ -177,11 +177,13 @@ pub struct DiskRecordLossView {
     pub is_permanent: bool,
 }
 
-/// Records that are known to be lost.
+/// Records that are known to be lost. Partition, offsets and rule are those of the newest loss.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostRecords {
     /// It is a lower bound while former leaders have more records that they will truncate.
     pub count: Measured,
+    /// How many of them earlier elections have lost.
+    pub earlier: u64,
     /// The first partition concerned.
     pub name: PartitionName,
     /// The count of each topic that has lost records; empty in earlier recordings.
@@ -197,6 +199,11 @@ pub struct LostRecords {
 }
 
 impl LostRecords {
+    /// The count of the newest loss.
+    pub fn newest_count(&self) -> Measured {
+        self.count.map(|count| count.saturating_sub(self.earlier))
+    }
+
     /// The count of one topic; `None` if it is not known to have lost any.
     pub fn in_topic(&self, topic: &str) -> Option<Measured> {
         if self.by_topic.is_empty() {

@@ -376,10 +376,22 @@ impl ClusterHostView {
         self.can.recall && !self.can.pause
     }
 
-    /// The options for Kafka's own tools: `HOST:PORT`, and a file with the settings if they need
-    /// one. Empty: they cannot reach the cluster.
-    pub fn kafka_tool_options(&self) -> String {
-        let server = self.bootstrap_servers.split(',').next().unwrap_or_default();
+    /// The bootstrap servers, at least one, with those last whose brokers are known to be down.
+    pub fn working_servers_first(&self, brokers: &[BrokerCard]) -> Vec<&str> {
+        let is_down = |server: &&str| {
+            let port = server.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
+            brokers.iter().any(|card| Some(card.port) == port && !card.state.is_responsive())
+        };
+
+        let mut servers = Vec::from_iter(self.bootstrap_servers.split(','));
+        servers.sort_by_key(is_down);
+        servers
+    }
+
+    /// The options for Kafka's own tools: the `HOST:PORT` of one of these brokers that works, and a
+    /// file with the settings if they need one. Empty: they cannot reach the cluster.
+    pub fn kafka_tool_options(&self, brokers: &[BrokerCard]) -> String {
+        let server = self.working_servers_first(brokers)[0];
         let needs_config = self.attached.as_ref().is_some_and(|attached| attached.needs_config);
         if needs_config { format!("{server} --command-config FILE") } else { server.to_owned() }
     }
@@ -647,6 +659,8 @@ pub struct Timeline {
 pub struct TimelineEvent {
     /// Rises with time; an event has the same id in every view.
     pub id: u64,
+    /// The id of the event that has caused it, if one is known.
+    pub cause: Option<u64>,
     pub at_ms: u64,
     /// Only in an attached cluster: it happened after this time and at `at_ms` at the latest.
     pub since_ms: Option<u64>,
@@ -728,6 +742,8 @@ pub enum TimelineEventKind {
     KafkaDiffers,
     /// A broker does not answer an attached console, and nothing else shows that it is down.
     BrokerSilent,
+    /// An outage is over, in which partitions would have acknowledged no write with `acks=all`.
+    WritesUnavailable,
 }
 
 impl TimelineEventKind {
@@ -756,6 +772,7 @@ impl TimelineEventKind {
             TimelineEventKind::IsrShrunk => "isr_shrunk",
             TimelineEventKind::IsrExpanded => "isr_expanded",
             TimelineEventKind::HighWatermarkStalled => "high_watermark_stalled",
+            TimelineEventKind::WritesUnavailable => "writes_unavailable",
             TimelineEventKind::Truncated => "truncated",
             TimelineEventKind::RecordsLost => "records_lost",
             TimelineEventKind::RuleBroken => "rule_broken",

@@ -167,6 +167,8 @@ pub struct PartitionCommittedOffsetsView {
     /// Groups with a committed offset in it, by name, each with that offset: it has read all
     /// records below.
     pub groups: Vec<(Arc<str>, i64)>,
+    /// The offsets that have belonged to acknowledged records which are lost.
+    pub lost_offsets: Vec<std::ops::RangeInclusive<i64>>,
 }
 
 /// Requests the planned replicas of partitions that do not exist yet.

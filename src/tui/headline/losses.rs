@@ -4,7 +4,7 @@
 use super::sentence::{
     StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
 };
-use crate::numbers::{format_duration, format_offset, pluralize};
+use crate::numbers::{format_count, format_duration, format_offset, pluralize};
 use kafkarium_base::format::capitalize;
 use kafkarium_view::{ClusterView, DiskRecordLossView, LostRecords, ObservedInvariantViolation};
 
@@ -43,11 +43,15 @@ pub(super) fn records_lost_headline(lost: &LostRecords) -> StatusHeadline {
     };
     // The count is that of all partitions, and the offsets are those of the first one.
     let is_only_partition =
-        lost.count.value() <= Some(lost.last_offset.abs_diff(lost.first_offset) + 1);
+        lost.newest_count().value() <= Some(lost.last_offset.abs_diff(lost.first_offset) + 1);
+    let newest = match lost.earlier {
+        0 => String::new(),
+        _ => format!(", the last {}", lost.newest_count().format(format_count)),
+    };
     let place = if is_only_partition {
-        format!(" in {}", lost.name)
+        format!("{newest} in {}", lost.name)
     } else {
-        format!(", some in {}", lost.name)
+        format!("{newest}, some in {}", lost.name)
     };
 
     let ends = [

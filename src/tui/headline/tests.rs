@@ -109,6 +109,7 @@ fn records_lost(is_recent: bool) -> Option<LostRecords> {
     let name = PartitionName::new("orders", 0);
     let rule = "acks=1 and the leader died".into();
     Some(LostRecords {
+        earlier: 0,
         count: kafkarium_view::Measured::Current(14),
         name,
         by_topic: Vec::new(),

@@ -351,6 +351,7 @@ fn plural_event_label(kind: TimelineEventKind) -> &'static str {
         TimelineEventKind::IsrShrunk => "in-sync replicas left",
         TimelineEventKind::IsrExpanded => "replicas came back in sync",
         TimelineEventKind::HighWatermarkStalled => "high watermarks stalled",
+        TimelineEventKind::WritesUnavailable => "partitions accepted no writes",
         TimelineEventKind::Truncated => "replicas truncated their logs",
         TimelineEventKind::RecordsLost => "partitions lost records",
         TimelineEventKind::RuleBroken => "rules were broken",

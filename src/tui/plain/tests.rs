@@ -11,6 +11,7 @@ fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
     view.timeline.events = events
         .iter()
         .map(|(id, kind, text)| TimelineEvent {
+            cause: None,
             id: *id,
             at_ms,
             since_ms: None,

@@ -649,7 +649,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         };
 
         let options = format_kafka_reassign_flags(moving.throttle.map(|rate| rate.0.0));
-        let server = self.backend.view(&ViewRequest::default()).host.kafka_tool_options();
+        let view = self.backend.view(&ViewRequest::default());
+        let server = view.host.kafka_tool_options(&view.brokers);
         let server = if server.is_empty() { "SERVER" } else { &server };
         self.out.print_line(format!(
             "Same as kafka-reassign-partitions.sh --bootstrap-server {server} {options}"

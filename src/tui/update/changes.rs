@@ -458,7 +458,7 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
     }
 
     let line = command.to_string();
-    let server = model.view.host.kafka_tool_options();
+    let server = model.view.host.kafka_tool_options(&model.view.brokers);
     let throttle =
         command.reassign_options().and_then(|moving| moving.throttle).map(|rate| rate.0.0);
     let kafka_command = match server.as_str() {
@@ -556,7 +556,7 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
 
     let has_name = model.view.host.attached.is_some()
         && (command.is_destructive() || command.may_expire_records());
-    let server = model.view.host.kafka_tool_options();
+    let server = model.view.host.kafka_tool_options(&model.view.brokers);
     let (title, kafka_command, verb) = match command {
         Command::Topic(TopicCommand::Delete { names, .. }) if names.len() == 1 => {
             let name = &names[0];

@@ -5,7 +5,7 @@
 //!  12:04:29.7  14 partitions have no leader (ended after 873 ms)
 //! ```
 //! Invariants: the selected event always has a line. An event that has ended says so, and one that
-//! a later event corrects has no line.
+//! a later event corrects has no line. Faults share a line only if they overlap in time.
 
 use super::mark;
 use crate::numbers::{format_duration, format_event_time, format_round_duration};
@@ -13,6 +13,7 @@ use crate::pen::{Pen, StyledText, styled, styled_width, width};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use kafkarium_view::{ClusterView, TimelineEvent, TimelineEventKind};
 use ratatui::layout::Rect;
+use std::cmp::Reverse;
 
 /// Events of one kind within this time share a line, such as the two of `kill 2 3`. In
 /// milliseconds.
@@ -34,9 +35,21 @@ impl<'a> EventLine<'a> {
         self.events[self.events.len() - 1]
     }
 
-    /// Whether an older event has the same kind, start and end.
-    fn accepts(&self, event: &TimelineEvent) -> bool {
+    fn has(&self, event: &TimelineEvent) -> bool {
+        self.events.iter().any(|own| own.id == event.id)
+    }
+
+    /// Whether an older event has the same kind, start and end. `next_fault` is the first fault
+    /// after that event.
+    fn accepts(&self, event: &TimelineEvent, next_fault: Option<&TimelineEvent>) -> bool {
         let own = self.newest();
+        let is_simultaneous = if is_fault(event) {
+            let until_ms = event.until_ms.unwrap_or(event.at_ms);
+            event.ongoing || until_ms > own.at_ms || event.at_ms == own.at_ms
+        } else {
+            // The effects of two faults stay apart, as in a rolling restart.
+            next_fault.is_none_or(|fault| fault.at_ms >= own.at_ms)
+        };
         let is_same_end = match (own.until_ms, event.until_ms) {
             (Some(one), Some(other)) => one.abs_diff(other) <= SAME_MOMENT_MS,
             (one, other) => one == other,
@@ -47,6 +60,7 @@ impl<'a> EventLine<'a> {
             && own.kind != TimelineEventKind::TopicChanged
             && own.at_ms.abs_diff(event.at_ms) <= SAME_MOMENT_MS
             && is_same_end
+            && is_simultaneous
     }
 
     /// The time, the texts that fit into `cells`, and how the events have ended. A selected line
@@ -160,9 +174,8 @@ fn is_outdated(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
     match event.kind {
         _ if is_past_stall(event) => true,
         // Each report of a loss has the total so far.
-        TimelineEventKind::RecordsLost => {
-            of_same_kind.any(|other| other.partition == event.partition)
-        }
+        TimelineEventKind::RecordsLost => of_same_kind
+            .any(|other| (&other.partition, other.cause) == (&event.partition, event.cause)),
         // Without a majority, a voter becomes a candidate again and again.
         TimelineEventKind::CandidateStands => {
             of_same_kind.any(|other| other.broker == event.broker)
@@ -199,13 +212,19 @@ fn newest_lines(
     selected: Option<u64>,
 ) -> Vec<EventLine<'_>> {
     let mut lines: Vec<EventLine<'_>> = Vec::new();
+    let mut last_fault = None;
     for event in events.iter().rev() {
+        let next_fault = last_fault;
+        if is_fault(event) {
+            last_fault = Some(event);
+        }
+
         let is_selected = Some(event.id) == selected;
         if !is_selected && is_outdated(event, &lines) {
             continue;
         }
         let can_share = |line: &EventLine<'_>| {
-            !is_selected && Some(line.newest().id) != selected && line.accepts(event)
+            !is_selected && Some(line.newest().id) != selected && line.accepts(event, next_fault)
         };
         match lines.iter().position(can_share) {
             Some(index) => lines[index].events.insert(0, event),
@@ -219,7 +238,65 @@ fn newest_lines(
             None => {}
         }
     }
+
+    if selected.is_none() {
+        keep_outage_with_fault(events, &mut lines);
+    }
     lines
+}
+
+/// Gives the last outage and its fault a line each, in place of the steps of the repair. A later
+/// fault ends that.
+fn keep_outage_with_fault<'a>(events: &'a [TimelineEvent], lines: &mut Vec<EventLine<'a>>) {
+    let is_outage = |event: &&TimelineEvent| event.kind == TimelineEventKind::WritesUnavailable;
+    let Some(outage) = events.iter().rfind(is_outage) else { return };
+    if events.iter().any(|event| is_fault(event) && event.at_ms > outage.at_ms) {
+        return;
+    }
+
+    let fault = events.iter().find(|event| Some(event.id) == outage.cause);
+    let is_kept = |line: &EventLine<'_>| line.has(outage) || fault.is_some_and(|one| line.has(one));
+    for event in [Some(outage), fault].into_iter().flatten() {
+        if lines.iter().any(|line| line.has(event)) {
+            continue;
+        }
+
+        let others = lines.iter().enumerate().filter(|(_, line)| !is_kept(line));
+        let ranks = others.filter_map(|(index, line)| {
+            Some((claim_beside_outage(line.newest(), outage)?, Reverse(index)))
+        });
+        let Some((_, Reverse(index))) = ranks.min() else { return };
+        lines.remove(index);
+
+        // The faults of one command keep their common line.
+        let mut line = EventLine::of(event);
+        let same_moment = events.iter().filter(|other| {
+            other.id != event.id
+                && is_fault(other)
+                && other.at_ms <= event.at_ms
+                && EventLine::of(event).accepts(other, None)
+        });
+        line.events.splice(..0, same_moment);
+
+        let order = |event: &TimelineEvent| (event.at_ms, event.id);
+        let index = lines.partition_point(|other| order(other.newest()) > order(event));
+        lines.insert(index, line);
+    }
+}
+
+/// The claim of an event to its line, against an outage and its fault. The lowest gives way first;
+/// `None` never does, because it is news of its own.
+fn claim_beside_outage(event: &TimelineEvent, outage: &TimelineEvent) -> Option<u8> {
+    use TimelineEventKind as Kind;
+    match event.kind {
+        _ if event.at_ms > outage.at_ms + EFFECT_DELAY_MAX_MS => None,
+        Kind::TopicChanged | Kind::ConfigChanged | Kind::Mark if event.at_ms > outage.at_ms => None,
+        Kind::RuleBroken => None,
+        Kind::IsrShrunk | Kind::IsrExpanded => Some(0),
+        Kind::LeaderElected | Kind::LeaderLost => Some(2),
+        Kind::RecordsLost => Some(3),
+        _ => Some(1),
+    }
 }
 
 /// The one of these later lines that gives way to an event without room. A fault and the changes of
@@ -286,10 +363,11 @@ mod tests {
             let text = text.to_owned();
             let event = TimelineEvent {
                 id,
+                cause: None,
                 at_ms,
                 since_ms: None,
                 until_ms,
-                ongoing: false,
+                ongoing: kind == BrokerDied && until_ms.is_none(),
                 kind,
                 text,
                 broker: None,
@@ -340,6 +418,36 @@ mod tests {
         assert_eq!(texts(&view, 80, 2, None), ["kill", "leaders"]);
         assert_eq!(texts(&view, 80, 3, None), ["kill", "leaders", "another ISR"]);
         assert_eq!(texts(&view, 80, 5, None).len(), 5);
+    }
+
+    #[test]
+    fn the_steps_of_a_rolling_restart_share_no_line() {
+        use TimelineEventKind::{BrokerStopped, BrokerUp};
+        let view = view_with(&[
+            (1_000, BrokerStopped, "3 stopped", Some(1_010)),
+            (1_050, BrokerUp, "3 up", None),
+            (1_100, BrokerStopped, "4 stopped", Some(1_110)),
+            (1_150, BrokerUp, "4 up", None),
+        ]);
+        assert_eq!(texts(&view, 80, 9, None).len(), 4);
+    }
+
+    #[test]
+    fn an_outage_and_its_fault_come_before_the_repair() {
+        use TimelineEventKind::{BrokerUp, IsrExpanded, TopicChanged, WritesUnavailable};
+        let mut view = view_with(&[
+            (1_000, BrokerDied, "kill", None),
+            (5_000, BrokerUp, "up", None),
+            (5_100, WritesUnavailable, "outage", None),
+            (5_200, IsrExpanded, "ISR", None),
+            (8_000, TopicChanged, "topic", None),
+        ]);
+        view.timeline.events[2].cause = Some(1);
+        assert_eq!(texts(&view, 80, 3, None), ["kill", "outage", "topic"]);
+
+        view.timeline.events.pop();
+        assert_eq!(texts(&view, 80, 2, None), ["kill", "outage"]);
+        assert_eq!(texts(&view, 80, 3, None), ["kill", "up", "outage"]);
     }
 
     #[test]

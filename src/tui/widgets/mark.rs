@@ -153,6 +153,7 @@ pub(crate) fn event_indicator(kind: TimelineEventKind) -> StatusIndicator {
         K::IsrShrunk => new_indicator(ColorRole::Lag, glyphs::SHRUNK, "ISR shrank"),
         K::IsrExpanded => new_indicator(ColorRole::Sync, glyphs::ATTENTION, "ISR grew"),
         K::HighWatermarkStalled => new_indicator(ColorRole::Lag, glyphs::HALTED, "stalled"),
+        K::WritesUnavailable => new_indicator(ColorRole::Lag, glyphs::HALTED, "no writes"),
         K::Truncated => new_indicator(ColorRole::Lag, glyphs::CUT, "truncated"),
         K::RecordsLost => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "records lost"),
         K::RuleBroken => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "rule broken"),

@@ -131,6 +131,7 @@ fn the_ledger_shows_the_losses_of_other_programs() {
     patch_view(&mut console, |view| {
         let name = PartitionName::new("orders", 0);
         view.health.lost = Some(LostRecords {
+            earlier: 0,
             count: kafkarium_view::Measured::Current(214),
             name,
             by_topic: Vec::new(),

@@ -656,6 +656,30 @@ impl AckAudit {
         losses.filter(|losses| is_complete || *losses != OwnLosses::default())
     }
 
+    /// The lost records in runs of consecutive offsets, each of one leader epoch.
+    fn lost_runs(&self, image: &MetadataImage) -> Vec<AckedRecordLoss> {
+        let mut runs = Vec::new();
+        for (id, audit) in self.partitions.iter().filter(|(_, audit)| !audit.missing.is_empty()) {
+            let Some(topic) = image.topics.get(&id.topic) else { continue };
+            let mut missing = audit.missing.clone();
+            missing.sort_unstable_by_key(|batch| (batch.leader_epoch, batch.base_offset));
+
+            let chunks = missing.chunk_by(|batch, next| {
+                batch.leader_epoch == next.leader_epoch
+                    && batch.last_offset() + 1 == next.base_offset
+            });
+            runs.extend(chunks.map(|run| AckedRecordLoss {
+                count: count_records(run),
+                partition: TopicPartition::new(&topic.name, id.partition),
+                first_offset: run[0].base_offset,
+                last_offset: run[run.len() - 1].last_offset(),
+                acks: if audit.has_leader_acks { Acks::Leader } else { Acks::All },
+                leader_epoch: Some(run[0].leader_epoch),
+            }));
+        }
+        runs
+    }
+
     /// The losses that a pass has found. `None` if nothing was acknowledged, or if it has found
     /// none and a leader has not answered.
     pub fn losses(&self, pass: &AckAuditPass, image: &MetadataImage) -> Option<LedgerReport> {
@@ -689,6 +713,7 @@ impl AckAudit {
             lost_by_topic: with_losses.map(|topic| (topic.topic.clone(), topic.lost)).collect(),
             counts: LedgerView { lost: count, ..LedgerView::default() },
             lost,
+            lost_runs: self.lost_runs(image).into(),
             own_losses: self.own_losses(pass),
             ..LedgerReport::default()
         };

@@ -4,7 +4,9 @@
 use super::timeline::{HostEventDescription, ObservedTimeline};
 use crate::meter::RateMeter;
 use kafkarium_engine::observe::CausalEventId;
-use kafkarium_faults::{ActiveFault, FaultCategory, FaultId, Link, LinkFaultTable, LinkFaults};
+use kafkarium_faults::{
+    ActiveFault, FaultCategory, FaultId, FaultKind, Link, LinkFaultTable, LinkFaults,
+};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{FaultBadge, LinkTraffic, TimelineEventKind};
 use serde::{Deserialize, Serialize};
@@ -38,6 +40,12 @@ pub(crate) struct ObservedLink {
 struct OngoingFaultEvent {
     event: CausalEventId,
     faults: Vec<FaultId>,
+}
+
+impl OngoingFaultEvent {
+    fn reports(&self, fault: FaultId) -> bool {
+        self.faults.contains(&fault)
+    }
 }
 
 pub(super) fn fault_event_kind(category: FaultCategory) -> TimelineEventKind {
@@ -131,6 +139,12 @@ impl ObservedFaults {
         }
 
         let has_changed = faults != self.active;
+        for ongoing in &self.ongoing_events {
+            let reported =
+                faults.iter().filter(|one| one.ids.iter().any(|id| ongoing.reports(*id)));
+            let links = reported.flat_map(|fault| fault.links.iter().copied());
+            timeline.events_mut().add_links(ongoing.event, links);
+        }
         self.active = faults;
         has_changed
     }
@@ -164,7 +178,21 @@ impl ObservedFaults {
 
     /// Whether an ongoing event reports this fault.
     pub(crate) fn has_event(&self, fault: FaultId) -> bool {
-        self.ongoing_events.iter().any(|event| event.faults.contains(&fault))
+        self.ongoing_events.iter().any(|event| event.reports(fault))
+    }
+
+    /// The event that reports an active fault.
+    pub(crate) fn event_of(&self, fault: &ActiveFault) -> Option<CausalEventId> {
+        let mut ongoing = self.ongoing_events.iter();
+        Some(ongoing.rfind(|event| fault.ids.iter().any(|id| event.reports(*id)))?.event)
+    }
+
+    /// The oldest active fault that cuts a link between two nodes, in either direction.
+    pub(crate) fn cut_between(&self, one: BrokerId, other: BrokerId) -> Option<&ActiveFault> {
+        self.active.iter().rfind(|fault| {
+            fault.kind == FaultKind::LinkCut
+                && (fault.links.contains(&(one, other)) || fault.links.contains(&(other, one)))
+        })
     }
 
     /// Whether one direction of a link is cut.

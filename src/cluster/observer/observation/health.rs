@@ -18,6 +18,7 @@ use crate::observation::groups::ObservedGroups;
 use crate::observation::host_info::HostInfo;
 use crate::observation::io_anomalies::BrokerIoAnomalyDetector;
 use crate::observation::ledger::ObservedLedger;
+use crate::observation::losses::ObservedLosses;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::observation::partitions::elections::ObservedElections;
@@ -63,6 +64,7 @@ pub(crate) struct HealthReader<'a> {
     elections: &'a ObservedElections,
     groups: &'a ObservedGroups,
     ledger: &'a ObservedLedger,
+    losses: &'a ObservedLosses,
     rules: &'a RuleChecks,
     cards: BrokerCardReader<'a>,
     quorum: QuorumReader<'a>,
@@ -87,6 +89,7 @@ impl<'a> HealthReader<'a> {
             elections: &observer.elections,
             groups: observer.coordinators.groups(),
             ledger: &observer.ledger,
+            losses: &observer.losses,
             rules: &observer.rules,
             cards: BrokerCardReader::new(observer),
             quorum: QuorumReader::new(observer),
@@ -350,18 +353,22 @@ impl<'a> HealthReader<'a> {
     /// The acknowledged records that the ledger has found lost; `None` if there are none.
     fn lost_records(&self) -> Option<LostRecords> {
         let report = self.ledger.loss_report().filter(|report| report.counts.lost > 0)?;
-        let loss = report.lost.as_ref()?;
+        let all = report.lost.as_ref()?;
+        // An older recording has only the sum of the losses.
+        let newest = self.losses.newest();
+        let loss = newest.map_or(all, |newest| &newest.records);
 
-        let count = if self.diverged_records() > loss.count {
-            Measured::AtLeast(loss.count)
+        let count = if self.diverged_records() > all.count {
+            Measured::AtLeast(all.count)
         } else {
-            Measured::Current(loss.count)
+            Measured::Current(all.count)
         };
         let recent_from_ms = self.time.at_ms.saturating_sub(RECENT_LOSS_MS);
         let mut recent = self.events.of_kind_since(TimelineEventKind::RecordsLost, recent_from_ms);
 
         Some(LostRecords {
             count,
+            earlier: newest.map_or(0, |newest| newest.earlier_count),
             name: PartitionName::new(&loss.partition.topic, loss.partition.partition),
             by_topic: self.ledger.lost_by_topic(),
             first_offset: loss.first_offset,
@@ -386,8 +393,12 @@ impl<'a> HealthReader<'a> {
     /// The rule of Kafka that allows the loss.
     fn describe_loss_cause(&self, loss: &AckedRecordLoss) -> String {
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
-        let cause = partition
-            .and_then(|partition| partition.cause_of_loss(loss.first_offset, loss.leader_epoch));
+        let cause = match self.losses.newest().and_then(|newest| newest.handover()) {
+            Some(handover) => Some(partition.map_or(handover, |one| one.revise(handover)).cause),
+            None => {
+                partition.and_then(|one| one.cause_of_loss(loss.first_offset, loss.leader_epoch))
+            }
+        };
         let power_was_lost = self.brokers.iter().any(|broker| {
             broker.has_lost_power
                 || broker

@@ -26,6 +26,8 @@
 //! | `ObservedClients` | `clients` | the traffic and the errors of clients |
 //! | `ObservedFaults` | `active_faults` | the injected faults, and the host's reports of links |
 //! | `ObservedLedger` | `ledger` | acknowledged records, and their losses |
+//! | `ObservedLosses` | `losses` | the elections that have lost them |
+//! | `ObservedOutages` | `outages` | the times in which partitions acknowledge no writes |
 //! | `RuleChecks` | `rule_checks` | the rules of replication |
 //! | `SnapshotPlanner` | `snapshot_planner` | what the next snapshots contain |
 //! | `ChangeTracker` | `changes` | what has changed since the last view |
@@ -64,7 +66,9 @@ mod inputs;
 mod io_anomalies;
 mod ledger;
 mod links;
+mod losses;
 mod metadata;
+mod outages;
 mod partitions;
 mod queries;
 mod recording;
@@ -105,7 +109,9 @@ use coordinators::ObservedCoordinators;
 use detail::PartitionDetailTracker;
 use host_info::HostInfo;
 use ledger::ObservedLedger;
+use losses::ObservedLosses;
 use metadata::ObservedMetadata;
+use outages::ObservedOutages;
 use partitions::elections::ObservedElections;
 use rule_checks::RuleChecks;
 use snapshot_planner::SnapshotPlanner;
@@ -128,6 +134,8 @@ pub struct Observer {
     clients: ObservedClients,
     faults: ObservedFaults,
     ledger: ObservedLedger,
+    losses: ObservedLosses,
+    outages: ObservedOutages,
     rules: RuleChecks,
     planner: SnapshotPlanner,
     changes: ChangeTracker,
@@ -153,6 +161,8 @@ impl Observer {
             clients: ObservedClients::default(),
             faults: ObservedFaults::default(),
             ledger: ObservedLedger::default(),
+            losses: ObservedLosses::default(),
+            outages: ObservedOutages::default(),
             rules: RuleChecks::default(),
             planner: SnapshotPlanner::default(),
             changes: ChangeTracker::default(),

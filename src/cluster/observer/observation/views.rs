@@ -98,10 +98,10 @@ impl Observer {
             wire: None,
             pipelines: request.pipelines.map(|samples| Box::new(clients.pipeline_graph(samples))),
             quorum: request.quorum.then(|| Box::new(QuorumReader::new(self).quorum_view())),
-            partition: request
-                .partition
-                .as_ref()
-                .and_then(|name| clients.partition_with_committed_offsets(name)),
+            partition: request.partition.as_ref().and_then(|name| {
+                let id = self.partitions.by_name(&name.topic, name.partition)?.id;
+                clients.partition_with_committed_offsets(name, self.losses.offsets_in(id))
+            }),
             partition_detail: request
                 .partition_detail
                 .as_ref()

@@ -87,7 +87,7 @@ impl StuckGroup {
         let place = format_partitions(partition, count);
         match self.reason {
             StuckReason::NoCommit => {
-                let time = format_seconds(self.stalled_ms);
+                let time = format_duration(self.stalled_ms);
                 format!("{name} has committed nothing in {place} for {time}.")
             }
             StuckReason::NeverCommitted => format!("{name} has never committed an offset."),
@@ -393,6 +393,14 @@ impl Finding {
                                                    voters, so no leader or ISR changes."
                 .to_owned(),
 
+            Problem::RecordsLost(lost) if lost.earlier > 0 => format!(
+                "The newest loss is {}, from offset {} of {}: {}. Earlier elections have lost {}.",
+                lost.newest_count().describe(|count| format_records(count, "record")),
+                lost.first_offset,
+                lost.name,
+                lost.rule,
+                format_records(lost.earlier, "record")
+            ),
             Problem::RecordsLost(lost) => {
                 format!(
                     "The first is offset {} of {}: {}.",

@@ -127,6 +127,10 @@ pub struct LedgerReport {
     pub counts: LedgerView,
     /// The lost records, if there are any.
     pub lost: Option<AckedRecordLoss>,
+    /// The same in runs of consecutive offsets, each with its own count. The observer ties them to
+    /// elections, and a recording has only that result.
+    #[serde(skip)]
+    pub lost_runs: Arc<[AckedRecordLoss]>,
     /// How many of the lost records had `acks=1`.
     #[serde(default)]
     pub lost_with_acks_1: u64,
@@ -191,6 +195,7 @@ impl LedgerReport {
             lost_by_topic: self.lost_by_topic,
             reprocessed: self.reprocessed,
             lost: self.lost.or(other.lost),
+            lost_runs: self.lost_runs.iter().chain(&*other.lost_runs).cloned().collect(),
             own_losses: None,
             lost_with_acks_1: self.lost_with_acks_1 + other.lost_with_acks_1,
             has_deleted_records: false,
@@ -606,6 +611,31 @@ impl Ledger {
         })
     }
 
+    /// The lost records in runs of consecutive offsets, each of one load.
+    fn lost_runs(&self) -> Vec<AckedRecordLoss> {
+        let mut runs: Vec<AckedRecordLoss> = Vec::new();
+        let mut last_runs: BTreeMap<(WorkloadId, &TopicPartition), usize> = BTreeMap::new();
+        for (tag, (partition, offset)) in &self.lost {
+            let last = last_runs.get(&(tag.load, partition)).map(|index| &mut runs[*index]);
+            if let Some(run) = last.filter(|run| run.last_offset + 1 == *offset) {
+                run.last_offset = *offset;
+                run.count += 1;
+                continue;
+            }
+
+            last_runs.insert((tag.load, partition), runs.len());
+            runs.push(AckedRecordLoss {
+                count: 1,
+                partition: partition.clone(),
+                first_offset: *offset,
+                last_offset: *offset,
+                acks: self.loads.get(&tag.load).map_or(Acks::All, |load| load.acks),
+                leader_epoch: None,
+            });
+        }
+        runs
+    }
+
     /// The present counts and losses.
     pub fn report(&self) -> LedgerReport {
         let has_acks_1 = |tag: &&LedgerTag| {
@@ -625,6 +655,7 @@ impl Ledger {
                 .map(|(topic, count)| (topic.to_owned(), count))
                 .collect(),
             lost: self.first_loss(),
+            lost_runs: self.lost_runs().into(),
             own_losses: None,
             lost_with_acks_1,
             has_deleted_records: false,

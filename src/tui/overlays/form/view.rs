@@ -130,7 +130,7 @@ impl Form {
         }
 
         let commands = self.command_lines();
-        let server = view.host.kafka_tool_options();
+        let server = view.host.kafka_tool_options(&view.brokers);
         // Kafka's tools cannot connect to a simulated cluster.
         let has_tools = !server.is_empty() && self.first_invalid_field().is_none();
         let of_kafka =

@@ -268,6 +268,8 @@ fn draw_description(
         let is_error_row = matches!(line.item, ClientItem::Error(_));
         let other_count = if is_error_row { hidden_errors } else { errors.count() };
         (describe_error(error, other_count, cells_max), error_style(pen.theme, error))
+    } else if let Some(text) = describe_outage(view, line.item, cells_max) {
+        (text, pen.theme.bold(ColorRole::Lag))
     } else {
         // The text must not change with the digits of the value.
         let steady_end = end.min(row.right().saturating_sub(VALUE_CELLS + GAP));
@@ -292,6 +294,27 @@ fn describe_client(view: &ClusterView, item: ClientItem<'_>, cells: u16) -> (Str
         ClientItem::Error(_) => String::new(),
     };
     (text, ColorRole::Dim)
+}
+
+/// The outage in a topic of a producer that writes nothing. Its requests may reach no broker, so
+/// that it gets no error.
+fn describe_outage(view: &ClusterView, item: ClientItem<'_>, cells: u16) -> Option<String> {
+    let topics: Vec<&str> = match item {
+        ClientItem::Load(load) if !is_client_suspended(view, load) => {
+            load.topics.iter().map(String::as_str).collect()
+        }
+        ClientItem::Producer(producer) => producer.topics.iter().map(AsRef::as_ref).collect(),
+        _ => return None,
+    };
+    if !item.rate()?.is_zero() {
+        return None;
+    }
+
+    let outages = &view.client_activity.outages;
+    let (topic, number) = topics.into_iter().find_map(|topic| outages.get_key_value(topic))?;
+    let whole = format!("{topic}-{number} accepts no acks=all");
+    let short = format!("{topic}-{number}: no acks=all");
+    Some(longest_fitting(&[&whole, &short, "no acks=all"], cells).to_owned())
 }
 
 /// An error in at most `cells` cells. Its name is the last part to be shortened.

@@ -343,7 +343,7 @@ fn draw_lesson_legend(pen: &mut Pen<'_>, group: &GroupDetail, areas: &[Rect; PAN
 /// console.
 fn example_consume_command(view: &ClusterView) -> String {
     let command = "consume orders --group my-group";
-    match view.host.kafka_tool_options().as_str() {
+    match view.host.kafka_tool_options(&view.brokers).as_str() {
         "" => format!(":{command}"),
         "localhost:9092" | "127.0.0.1:9092" => format!("kafkarium {command}"),
         server => format!("kafkarium {command} -b {server}"),

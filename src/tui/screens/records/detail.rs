@@ -32,10 +32,13 @@ const PREVIEW_BYTES_MIN: usize = 4_096;
 
 /// Wraps the shown record again, if it or its width has changed, or if the user can now scroll
 /// beyond its start.
-pub(super) fn rewrap(screen: &mut RecordsScreen, area: Rect) {
+pub(super) fn rewrap(screen: &mut RecordsScreen, view: &ClusterView, area: Rect) {
     let cells = inside(area).width;
     let Some((id, record)) = screen.selected_entry() else { return };
-    let wrapped_for = Some((id, cells, screen.format));
+    let was_lost = selected_partition(screen, view).is_some_and(|partition| {
+        partition.lost_offsets.iter().any(|offsets| offsets.contains(&record.offset))
+    });
+    let wrapped_for = Some((id, cells, screen.format, was_lost));
     let needs_all = screen.detail.is_focused || screen.detail.is_expanded;
     if screen.detail.wrapped_for == wrapped_for && !(needs_all && screen.detail.is_cut) {
         return;
@@ -44,10 +47,25 @@ pub(super) fn rewrap(screen: &mut RecordsScreen, area: Rect) {
     let preview_bytes = PREVIEW_BYTES_MIN.max(usize::from(cells) * usize::from(area.height));
     let value = RecordPart::value(record).start(if needs_all { usize::MAX } else { preview_bytes });
     let is_cut = value.is_cut;
-    screen.detail.lines = record_lines(record, value, screen.format, cells);
+    let mut lines = Vec::new();
+    if was_lost {
+        let text = (ColorRole::Dead, "This offset belonged to a lost record before.".to_owned());
+        push_wrapped(&mut lines, vec![label("offset"), text], LABEL_CELLS, cells);
+    }
+    lines.extend(record_lines(record, value, screen.format, cells));
+    screen.detail.lines = lines;
     screen.detail.is_cut = is_cut;
     screen.detail.wrapped_for = wrapped_for;
     screen.detail.find_matches();
+}
+
+/// The partition of the selected record, once the view has it.
+fn selected_partition<'a>(
+    screen: &RecordsScreen,
+    view: &'a ClusterView,
+) -> Option<&'a PartitionCommittedOffsetsView> {
+    let name = screen.selected_partition()?;
+    view.partition.as_ref().filter(|partition| partition.row.name == name)
 }
 
 fn label(text: &str) -> (ColorRole, String) {
@@ -143,9 +161,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView
         .draw(pen, area);
     draw_scrollbar(pen, Rect { x: rows.right(), width: 1, ..rows }, &visible, total);
 
-    let name = screen.selected_partition();
-    let partition =
-        view.partition.as_ref().filter(|partition| name.as_ref() == Some(&partition.row.name));
+    let partition = selected_partition(screen, view);
     for (index, y) in visible.zip(rows.y..) {
         let Some(index) = index.checked_sub(LINES_ABOVE) else {
             pen.draw_styled(rows.x, y, rows.width, &time_text(pen, record, view));

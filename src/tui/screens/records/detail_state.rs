@@ -30,7 +30,7 @@ pub struct RecordDetail {
     /// `lines` has only the start of the value.
     pub(super) is_cut: bool,
     /// The record, the width and the format of `lines`.
-    pub(super) wrapped_for: Option<(RecordId, u16, RecordDisplayFormat)>,
+    pub(super) wrapped_for: Option<(RecordId, u16, RecordDisplayFormat, bool)>,
     /// The indexes in `lines` at which a match begins.
     pub(super) matches: Vec<usize>,
     /// The index in `matches` of the one that was shown last.

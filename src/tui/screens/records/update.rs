@@ -413,7 +413,7 @@ pub(crate) fn after_update(model: &mut Model) -> Vec<Cmd> {
 
     if let Some(frame) = frame {
         let (_, area) = list_and_record_areas(screen, frame);
-        detail::rewrap(screen, area);
+        detail::rewrap(screen, &model.view, area);
     }
     if model.query.is_some() {
         screen.on_tails_closed();

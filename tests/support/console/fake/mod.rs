@@ -457,6 +457,7 @@ impl FakeCluster {
 
     fn timeline(&self, request: &ViewRequest) -> Timeline {
         let event = |id, ago: u64, ongoing, kind, text: &str, broker: Option<i32>| TimelineEvent {
+            cause: None,
             id,
             at_ms: NOW_MS - ago,
             since_ms: None,

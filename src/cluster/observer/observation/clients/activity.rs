@@ -3,6 +3,7 @@
 //! Not here: the groups (`groups/summary`), and how charts are stored (`chart_history`).
 
 use super::super::Observer;
+use super::super::outages::ObservedOutages;
 use super::ObservedClients;
 use super::groups::ObservedGroups;
 use crate::chart_history::{ChartHistory, ProducerReading};
@@ -37,6 +38,7 @@ pub(crate) struct ActivityReader<'a> {
     groups: &'a ObservedGroups,
     image: &'a MetadataImage,
     charts: &'a ChartHistory,
+    outages: &'a ObservedOutages,
 }
 
 impl<'a> ActivityReader<'a> {
@@ -46,6 +48,7 @@ impl<'a> ActivityReader<'a> {
             groups: observer.coordinators.groups(),
             image: observer.metadata.image(),
             charts: observer.timeline.charts(),
+            outages: &observer.outages,
         }
     }
 
@@ -90,7 +93,12 @@ impl<'a> ActivityReader<'a> {
             charts.insert(subject, chart);
         }
 
-        ClientActivity { producers, omitted_producers, members, charts }
+        let mut outages = BTreeMap::new();
+        for outage in self.outages.ongoing().values() {
+            outages.entry(Arc::clone(&outage.name.topic)).or_insert(outage.name.partition);
+        }
+
+        ClientActivity { producers, omitted_producers, members, charts, outages }
     }
 
     fn loads(&self) -> impl Iterator<Item = &OwnClient> {

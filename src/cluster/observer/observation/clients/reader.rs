@@ -189,11 +189,13 @@ impl<'a> ClientReader<'a> {
     pub(crate) fn partition_with_committed_offsets(
         &self,
         name: &PartitionName,
+        lost_offsets: Vec<std::ops::RangeInclusive<i64>>,
     ) -> Option<PartitionCommittedOffsetsView> {
         let row = self.partitions.by_name(&name.topic, name.partition)?.row(self.liveness);
         Some(PartitionCommittedOffsetsView {
             row,
             groups: self.groups.committed_offsets_in_partition(name),
+            lost_offsets,
         })
     }
 

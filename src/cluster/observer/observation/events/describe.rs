@@ -111,7 +111,7 @@ impl Observer {
                 self.on_isr_changed(event_ref, *partition, isr, *shrunk)
             }
             EventKind::BecameLeader { partition, leader_epoch, log_end, .. } => {
-                self.update_partition(*partition, |partition| {
+                self.update_partition_at(*partition, at_ms, |partition| {
                     partition.on_became_leader(event.id.broker, *leader_epoch, *log_end);
                     Some(())
                 });
@@ -300,7 +300,11 @@ impl Observer {
                 };
                 self.brokers.disk_losses_mut().record(*partition, loss);
 
-                let are = if *is_certain { "are" } else { "may be" };
+                let are = match (is_certain, *until == Some(from + 1)) {
+                    (true, true) => "is",
+                    (true, false) => "are",
+                    (false, _) => "may be",
+                };
                 let text = format!(
                     "leads with what is left, no other replica is complete: {} {are} lost",
                     format_offset_range(*from, *until)
@@ -555,16 +559,19 @@ impl Observer {
             )
         });
 
+        let outage = former.and_then(|former| former.outage.as_ref());
+        let failed_ms = outage.filter(|one| one.back_at_ms.is_none()).map(|one| one.at_ms);
+
         // A new controller can decide an epoch again that its predecessor has not committed.
         let committed =
             self.metadata.image().partition(id).filter(|state| state.leader_epoch < epoch).cloned();
-        let deposed = self.update_partition(id, |partition| {
+        let deposed = self.update_partition_at(id, mark.at_ms, |partition| {
             if let Some(committed) = committed
                 && epoch <= partition.state.leader_epoch
             {
                 partition.revert_to_committed(committed);
             }
-            partition.record_election(mark, leader, epoch, reason, has_died);
+            partition.record_election(mark, leader, epoch, reason, has_died, failed_ms);
             Some(partition.set_leader(mark.at_ms, leader, epoch))
         })?;
         self.record_leader_change(id, deposed, mark.at_ms);
@@ -678,26 +685,28 @@ impl Observer {
         })
     }
 
-    /// Adds an entry for the acknowledged records that the ledger has found lost.
+    /// Adds an entry for the newest loss of acknowledged records.
     pub(crate) fn on_records_lost(&mut self) {
-        let Some(loss) = self.ledger.loss_report().and_then(|report| report.lost.as_ref()) else {
-            return;
-        };
+        let Some(newest) = self.losses.newest() else { return };
+        let loss = &newest.records;
 
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
         let named = partition.map(|partition| (partition.id, partition.name.clone()));
-        let cause = partition.and_then(|partition| partition.election).map(|(mark, _)| mark.event);
+        let cause = newest.handover().and_then(|handover| Some(handover.election?.event));
 
         let count = i64::try_from(loss.count).unwrap_or(i64::MAX);
         // The count is that of all partitions, and the offsets are those of the first one.
         let is_only_partition = loss.count <= loss.last_offset.abs_diff(loss.first_offset) + 1;
+        let earlier = match newest.earlier_count {
+            0 => String::new(),
+            count => format!(", after {count} earlier"),
+        };
         let text = format!(
-            "{} lost{} in {}, offsets {} to {}",
+            "{} lost{} in {}, {}{earlier}",
             format_counted_noun(count, "acknowledged record"),
             if is_only_partition { "" } else { ", some" },
             loss.partition,
-            loss.first_offset,
-            loss.last_offset
+            format_offset_range(loss.first_offset, Some(loss.last_offset + 1))
         );
 
         let event = self.timeline.events_mut().allocate_host_event_id();

@@ -8,6 +8,7 @@
 //! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
 
 use kafkarium_engine::observe::{CausalEventId, EventKind, FencingReason, GroupCoordinatorEvent};
+use kafkarium_faults::Link;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
 use kafkarium_view::{
@@ -62,6 +63,15 @@ pub(crate) struct ClusterEvent {
     internal_count: u32,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) detail: Option<EventDetail>,
+    /// The links that its fault acts on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) links: Vec<Link>,
+    /// All faults behind an outage. Its cause is the one that has begun it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) faults: Vec<CausalEventId>,
+    /// The id of an earlier entry that it includes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    replaces: Option<u64>,
     /// The events that it combines, if they are still kept. A recording has neither them nor the
     /// following fields.
     #[serde(skip)]
@@ -194,10 +204,17 @@ impl ClusterEvent {
         self.open > 0 || self.until_ms.is_some_and(|until| until > now_ms)
     }
 
+    /// The events that it combines. If these are no longer kept, it stands for them.
+    pub(crate) fn singles(&self) -> &[ClusterEvent] {
+        if self.combined.is_empty() { std::slice::from_ref(self) } else { &self.combined }
+    }
+
     /// The entry as it was at a time.
-    fn to_timeline_event(&self, now_ms: u64) -> TimelineEvent {
+    fn to_timeline_event(&self, now_ms: u64, ring: &EventRing) -> TimelineEvent {
+        let cause = self.cause.and_then(|cause| ring.entry_or_nearest_cause(cause).ok()?);
         TimelineEvent {
             id: self.id,
+            cause: cause.map(|cause| cause.id),
             at_ms: self.at_ms,
             since_ms: self.since_ms,
             until_ms: self.until_ms.filter(|until| *until <= now_ms),
@@ -240,6 +257,7 @@ fn drop_least_important(entries: &mut Vec<&ClusterEvent>, now_ms: u64) -> usize 
                 TimelinePriority::Hidden
             }
             _ if visible_count < TIMELINE_NEWEST => TimelinePriority::Newest,
+            _ if entry.kind == TimelineEventKind::WritesUnavailable => TimelinePriority::PastFault,
             (false, false) => TimelinePriority::Past,
             (false, true) => TimelinePriority::Ongoing,
             (true, false) => TimelinePriority::PastFault,
@@ -254,6 +272,12 @@ fn drop_least_important(entries: &mut Vec<&ClusterEvent>, now_ms: u64) -> usize 
     let leaving: BTreeSet<u64> = ranked.iter().map(|(_, id)| *id).collect();
     entries.retain(|entry| !leaving.contains(&entry.id));
     ranked.iter().filter(|(priority, _)| *priority != TimelinePriority::Hidden).count()
+}
+
+/// Removes the entries that another one of them includes.
+fn drop_replaced(entries: &mut Vec<&ClusterEvent>) {
+    let replaced = BTreeSet::from_iter(entries.iter().filter_map(|entry| entry.replaces));
+    entries.retain(|entry| !replaced.contains(&entry.id));
 }
 
 /// Kinds that a user causes by injecting a fault, or by ending one.
@@ -413,6 +437,44 @@ impl EventRing {
         id
     }
 
+    /// Adds an entry whose text sums up these single events, and the entry that it `replaces`.
+    /// Returns its id.
+    pub(crate) fn add_summary(
+        &mut self,
+        summary: NewClusterEvent,
+        singles: &[NewClusterEvent],
+        faults: Vec<CausalEventId>,
+        replaces: Option<u64>,
+    ) -> u64 {
+        self.revision += 1;
+        let mut entry = ClusterEvent { faults, replaces, ..self.new_entry(&summary, None) };
+
+        if singles.len() <= COMBINED_MAX {
+            while self.combined_count + singles.len() > COMBINED_MAX && self.drop_oldest_singles() {
+            }
+            entry.combined = singles.iter().map(|single| self.new_entry(single, None)).collect();
+            self.combined_count += singles.len();
+        }
+
+        let id = self.push(entry);
+        self.insert_cause_link(summary.event, EventCauseLink::Entry(id));
+        id
+    }
+
+    /// Notes links that the fault of an event acts on.
+    pub(crate) fn add_links(&mut self, event: CausalEventId, links: impl Iterator<Item = Link>) {
+        let Ok(Some(entry)) = self.entry_or_nearest_cause(event) else { return };
+        let id = entry.id;
+        let new = Vec::from_iter(links.filter(|link| !entry.links.contains(link)));
+
+        // Clones share the ring until it changes.
+        if !new.is_empty()
+            && let Some(entry) = Arc::make_mut(&mut self.ring).by_number_mut(id)
+        {
+            entry.links.extend(new);
+        }
+    }
+
     pub(crate) fn set_detail(&mut self, id: u64, detail: Option<EventDetail>) {
         if let Some(entry) = Arc::make_mut(&mut self.ring).by_number_mut(id) {
             entry.detail = detail;
@@ -465,6 +527,9 @@ impl EventRing {
                 .is_some_and(|(_, name)| name.is_internal())
                 .into(),
             detail: source.and_then(EventDetail::of_broker_event),
+            links: Vec::new(),
+            faults: Vec::new(),
+            replaces: None,
             combined: Vec::new(),
             last_at_ms: new.at_ms,
             arrival: self.revision,
@@ -474,16 +539,22 @@ impl EventRing {
         }
     }
 
+    /// Takes the single events from the oldest entry that still has them. False if none has any.
+    fn drop_oldest_singles(&mut self) -> bool {
+        let oldest = self.ring.iter().find(|entry| !entry.combined.is_empty()).map(|one| one.id);
+        let Some(oldest) = oldest.and_then(|id| Arc::make_mut(&mut self.ring).by_number_mut(id))
+        else {
+            return false;
+        };
+        self.combined_count -= std::mem::take(&mut oldest.combined).len();
+        true
+    }
+
     /// Combines a single event with the entry `id`, and returns that id. `is_repeated`: the entry
     /// has counted the partition of the event before.
     fn merge_into(&mut self, id: u64, single: ClusterEvent, is_repeated: bool) -> u64 {
-        // At the limit, the oldest entry that still has its single events loses them.
-        if self.combined_count >= COMBINED_MAX
-            && let Some(oldest) =
-                self.ring.iter().find(|entry| !entry.combined.is_empty()).map(|entry| entry.id)
-            && let Some(oldest) = Arc::make_mut(&mut self.ring).by_number_mut(oldest)
-        {
-            self.combined_count -= std::mem::take(&mut oldest.combined).len();
+        if self.combined_count >= COMBINED_MAX {
+            self.drop_oldest_singles();
         }
 
         let entry = Arc::make_mut(&mut self.ring)
@@ -692,10 +763,23 @@ impl EventRing {
 
     /// Every single event. An entry whose single events are no longer kept stands for them.
     pub(super) fn single_events(&self) -> impl Iterator<Item = &ClusterEvent> {
-        self.ring.iter().flat_map(|entry| match &entry.combined[..] {
-            [] => std::slice::from_ref(entry),
-            combined => combined,
-        })
+        self.ring.iter().flat_map(ClusterEvent::singles)
+    }
+
+    /// The entries of partitions' outages, the newest first. A state of a recording has none that
+    /// came after it.
+    pub(crate) fn outages(&self) -> Vec<&ClusterEvent> {
+        let all = self.ring.iter().rev().filter(|entry| entry.id <= self.last_id);
+        let mut outages =
+            Vec::from_iter(all.filter(|entry| entry.kind == TimelineEventKind::WritesUnavailable));
+        drop_replaced(&mut outages);
+        outages
+    }
+
+    /// The entries that had begun at a time and had not ended before it, the oldest first.
+    pub(crate) fn ongoing_at(&self, at_ms: u64) -> Vec<&ClusterEvent> {
+        let begun = self.ring.iter().filter(|entry| entry.at_ms <= at_ms);
+        begun.filter(|entry| entry.is_ongoing_at(at_ms.saturating_sub(1))).collect()
     }
 
     /// The number of the newest entry; 0 before the first.
@@ -709,7 +793,7 @@ impl EventRing {
     pub(crate) fn events_after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
         let has_gap = after > self.last_id || self.ring.missed_count_after(after) > 0;
         (
-            self.ring.events_after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(),
+            self.ring.events_after(after).map(|one| one.to_timeline_event(now_ms, self)).collect(),
             self.last_id,
             has_gap,
         )
@@ -766,6 +850,7 @@ impl EventRing {
                     || entry.until_ms.is_some_and(|until| until >= from_ms))
         };
         let mut shown: Vec<&ClusterEvent> = self.ring.iter().filter(is_shown).collect();
+        drop_replaced(&mut shown);
 
         // What happens to internal partitions has an entry only if it happens to no others.
         let of_users = shown.iter().filter(|entry| entry.count > entry.internal_count);
@@ -780,7 +865,7 @@ impl EventRing {
 
         let dropped = drop_least_important(&mut shown, now_ms);
         let mut events: Vec<TimelineEvent> =
-            shown.iter().map(|entry| entry.to_timeline_event(now_ms)).collect();
+            shown.iter().map(|entry| entry.to_timeline_event(now_ms, self)).collect();
         events.sort_by_key(|event| event.at_ms);
         Timeline {
             end_ms: now_ms,

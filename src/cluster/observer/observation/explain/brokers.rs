@@ -50,6 +50,11 @@ impl Explainer<'_> {
         if !has_diagnosis && explanation.steps.is_empty() {
             explanation.steps.extend(self.tolerated_fault_steps(id));
         }
+        if !is_down {
+            let acting = self.faults.active().iter().filter(|fault| fault.acts_on(id));
+            let events = Vec::from_iter(acting.filter_map(|fault| self.faults.event_of(fault)));
+            explanation.steps.extend(self.outage_steps(&events));
+        }
         if explanation.steps.is_empty() && !explanation.truncated {
             let text = match broker.state {
                 BrokerState::Running => Some("Nothing: it has been up since then."),
@@ -100,7 +105,7 @@ impl Explainer<'_> {
         }
 
         explanation.steps.extend(disk_replacement_step(broker));
-        self.add_consequence_steps(explanation, start);
+        self.add_consequence_steps(explanation, start, None);
         if let Some(outage) = &broker.outage {
             self.insert_no_loss_step(explanation, outage);
         }
@@ -125,7 +130,7 @@ impl Explainer<'_> {
         let question = format!("What did the loss of {} lead to?", broker.name());
         let mut explanation = self.build_explanation(question, outage.start_event, None);
         explanation.steps.extend(disk_replacement_step(broker));
-        self.add_consequence_steps(&mut explanation, outage.start_event?);
+        self.add_consequence_steps(&mut explanation, outage.start_event?, outage.back_at_ms);
         self.insert_no_loss_step(&mut explanation, outage);
 
         let Some(back_at_ms) = outage.back_at_ms else { return Some(explanation) };
@@ -134,7 +139,10 @@ impl Explainer<'_> {
         } else {
             "It came back, copied what it missed, and is in sync again."
         };
-        explanation.steps.push(observed_step(back_at_ms, TimelineEventKind::BrokerUp, text));
+        // The outage of a partition can end after that.
+        let index = explanation.steps.partition_point(|step| step.at_ms <= back_at_ms);
+        let back = observed_step(back_at_ms, TimelineEventKind::BrokerUp, text);
+        explanation.steps.insert(index, back);
 
         if self.partitions.broker_partition_counts(broker.id).leaders == 0
             && !broker.is_controller_only

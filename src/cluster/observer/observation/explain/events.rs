@@ -124,11 +124,13 @@ impl Explainer<'_> {
         }
     }
 
-    /// Adds the effects of an event after its causes: the fencing, new leaders and smaller ISRs.
+    /// Adds the effects of a fault after its causes: the fencing, new leaders, smaller ISRs, the
+    /// outages of partitions, and a controller that was lost before the fault ended at `until_ms`.
     pub(super) fn add_consequence_steps(
         &self,
         explanation: &mut CausalExplanation,
         event: CausalEventId,
+        until_ms: Option<u64>,
     ) {
         use TimelineEventKind as Kind;
         let now_ms = self.time.at_ms;
@@ -147,8 +149,23 @@ impl Explainer<'_> {
             }
         }
 
+        // A quorum loses its leader some time after its majority, so no event links the two.
+        let fault = self.events.entry_or_nearest_cause(event).ok().flatten();
+        let since_ms = fault.map_or(now_ms, |fault| fault.at_ms);
+        let mut lost_controllers = self.events.of_kind_since(Kind::ControllerLost, since_ms);
+        if let Some(entry) = lost_controllers.next()
+            && entry.at_ms <= until_ms.unwrap_or(now_ms)
+            && let step = self.event_step(entry)
+            && !explanation.steps.contains(&step)
+        {
+            explanation.steps.push(step);
+        }
+        explanation.steps.extend(self.outage_steps(&[event]));
+
         // At the same time, new leaders come before smaller ISRs.
-        explanation.steps.sort_by_key(|step| (step.at_ms, step.kind == Kind::IsrShrunk));
+        explanation.steps.sort_by_key(|step| {
+            (step.at_ms, step.kind == Kind::WritesUnavailable, step.kind == Kind::IsrShrunk)
+        });
     }
 
     /// Clients that were refused lately, with the ACL that would allow their requests.

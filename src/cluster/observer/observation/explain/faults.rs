@@ -48,6 +48,9 @@ impl Explainer<'_> {
             steps.push(observed_step(newest_left_out.since_ms, TimelineEventKind::Mark, text));
         }
         steps.extend(newest_first.iter().take(FAULTS_MAX).rev().map(fault_step));
+
+        let events = newest_first.iter().filter_map(|fault| self.faults.event_of(fault));
+        steps.extend(self.outage_steps(&Vec::from_iter(events)));
         Some(explanation_of(question, steps))
     }
 

@@ -57,7 +57,7 @@ impl Explainer<'_> {
             .into_iter()
             .find(|commit| *commit.group == *name)?;
         let question = format!("Why has {name} committed beyond the end of {}?", commit.partition);
-        Some(self.build_explanation(question, self.last_election(&commit.partition), None))
+        Some(self.build_explanation(question, self.last_unclean_election(&commit.partition), None))
     }
 
     /// Why a group has no coordinator or has rebalanced, and what slows its members.

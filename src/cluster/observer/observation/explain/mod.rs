@@ -12,6 +12,8 @@ mod diagnosis;
 mod events;
 mod faults;
 mod groups;
+mod losses;
+mod outages;
 mod partitions;
 mod pipelines;
 mod quorum;
@@ -32,12 +34,15 @@ use crate::observation::groups::ObservedGroups;
 use crate::observation::health::HealthReader;
 use crate::observation::io_anomalies::BrokerIoAnomalyDetector;
 use crate::observation::ledger::ObservedLedger;
+use crate::observation::losses::ObservedLosses;
+use crate::observation::outages::ObservedOutages;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::observation::rule_checks::RuleChecks;
 use crate::observation::timeline::ObservedTimeline;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_view::ClusterTime;
 use kafkarium_view::assessment::{
     Finding, FindingGroup, Problem, Remedy, without_internal_partitions,
 };
@@ -45,7 +50,6 @@ use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause,
     ExplanationSubject, PartitionSeverity, TimelineEventKind,
 };
-use kafkarium_view::{ClusterTime, Measured};
 
 /// How long a loss that is over is still explained while there is no other problem, in
 /// milliseconds.
@@ -104,6 +108,8 @@ pub(crate) struct Explainer<'a> {
     client_errors: &'a ClientErrorLog,
     faults: &'a ObservedFaults,
     ledger: &'a ObservedLedger,
+    losses: &'a ObservedLosses,
+    outages: &'a ObservedOutages,
     rules: &'a RuleChecks,
     quorum: QuorumReader<'a>,
     clients: ClientReader<'a>,
@@ -132,6 +138,8 @@ impl<'a> Explainer<'a> {
             client_errors: observer.clients.errors(),
             faults: &observer.faults,
             ledger: &observer.ledger,
+            losses: &observer.losses,
+            outages: &observer.outages,
             rules: &observer.rules,
             quorum: QuorumReader::new(observer),
             clients: ClientReader::new(observer),
@@ -234,7 +242,17 @@ impl<'a> Explainer<'a> {
         self.explain_present_problem()
             .or_else(|| self.explain_faults())
             .or_else(|| self.explain_denials())
-            .or_else(|| self.explain_past_outage(self.last_lost_broker()?))
+            .or_else(|| self.explain_last_fault())
+    }
+
+    /// The effects of the last loss of a broker, or of a later cut that has stopped writes.
+    fn explain_last_fault(&self) -> Option<CausalExplanation> {
+        let broker = self.last_lost_broker();
+        let lost_ms = broker.and_then(|broker| Some(broker.outage.as_ref()?.at_ms));
+        match self.last_cut_with_outage() {
+            Some(cut) if Some(cut.at_ms) > lost_ms => Some(self.explain_past_cut(cut)),
+            _ => self.explain_past_outage(broker?),
+        }
     }
 
     /// The history of the worst finding that has one. A pause is left out, because users pause to
@@ -257,26 +275,13 @@ impl<'a> Explainer<'a> {
                 let question = format!("Why is {} broken?", broken.rule);
                 Some(self.build_explanation(question, Some(self.rules.violation_event()?), None))
             }
-            (Problem::RecordsLost(lost), _) => {
-                let question = match lost.count {
-                    Measured::Current(1) => "Why is 1 acknowledged record lost?".to_owned(),
-                    Measured::Current(count) => {
-                        format!("Why are {count} acknowledged records lost?")
-                    }
-                    _ => "Why are acknowledged records lost?".to_owned(),
-                };
-                let rule = self.present_step(
-                    TimelineEventKind::RecordsLost,
-                    format!("The rule that allows it: {}.", lost.rule),
-                );
-                Some(self.build_explanation(question, self.last_election(&lost.name), Some(rule)))
-            }
+            (Problem::RecordsLost(lost), _) => Some(self.explain_loss(lost)),
             (Problem::UncleanElection(election), _) => {
                 let question = format!("Why does {} lead {}?", election.leader, election.name);
                 let loss = finding_step(TimelineEventKind::RecordsLost);
                 Some(self.build_explanation(
                     question,
-                    self.last_election(&election.name),
+                    self.last_unclean_election(&election.name),
                     Some(loss),
                 ))
             }

@@ -21,8 +21,12 @@ impl Explainer<'_> {
             PartitionSeverity::NoLeader => self.explain_missing_leader(partition),
             PartitionSeverity::Stalled => self.explain_stall(partition),
             PartitionSeverity::MissingCopy => self.explain_missing_replica(partition),
-            PartitionSeverity::Healthy => return self.explain_leader(partition),
+            PartitionSeverity::Healthy => self.explain_leader(partition),
         };
+        self.insert_partition_outage(&mut explanation, partition);
+        if partition.counted.severity == PartitionSeverity::Healthy {
+            return explanation;
+        }
 
         let replicas = &partition.state.replicas;
         self.insert_diagnoses(&mut explanation, |one| {
@@ -31,9 +35,13 @@ impl Explainer<'_> {
         explanation
     }
 
-    /// The event of the last election in a partition.
-    pub(super) fn last_election(&self, name: &PartitionName) -> Option<CausalEventId> {
-        election_event(self.partitions.by_name(&name.topic, name.partition)?)
+    /// The event of the last unclean election in a partition. Older recordings have only the last
+    /// of all elections.
+    pub(super) fn last_unclean_election(&self, name: &PartitionName) -> Option<CausalEventId> {
+        let partition = self.partitions.by_name(&name.topic, name.partition)?;
+        let mut handovers = partition.handovers.iter().map(|one| partition.revise(*one));
+        let unclean = handovers.rfind(|one| !one.is_clean()).and_then(|one| one.election);
+        unclean.map(|election| election.event).or_else(|| election_event(partition))
     }
 
     fn explain_missing_leader(&self, partition: &ObservedPartition) -> CausalExplanation {

@@ -2,6 +2,7 @@
 
 use super::super::Observer;
 use super::super::partition::ObservedPartition;
+use super::partitions::UNCOMMITTED_MAX_MS;
 use crate::rules;
 use kafkarium_engine::controller::configs;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
@@ -54,6 +55,7 @@ impl Observer {
             let Some(topic) = newest.topics.get(&id.topic) else { continue };
             let Some(state) = topic.partitions.get(&id.partition) else {
                 self.partitions.remove_partition(*id);
+                self.outages.end(*id, self.timeline.now_ms(), self.timeline.events_mut());
                 continue;
             };
             let configured = match last_min_isr {
@@ -82,6 +84,7 @@ impl Observer {
             for kind in [TimelineEventKind::LeaderLost, TimelineEventKind::HighWatermarkStalled] {
                 self.timeline.events_mut().end_for_partition(kind, partition, now_ms);
             }
+            self.outages.end(partition, now_ms, self.timeline.events_mut());
             for broker in newest.brokers.keys() {
                 self.brokers.disk_losses_mut().clear(*broker, partition);
             }
@@ -98,16 +101,26 @@ impl Observer {
         min_isr: u32,
     ) {
         let at_ms = self.timeline.now_ms();
-        if self.partitions.get(id).is_none() {
+        let Some(known) = self.partitions.get(id) else {
             let name = PartitionName::new(topic, id.partition);
             self.partitions.add(ObservedPartition::new(id, name, state, min_isr, at_ms));
             // It is added as healthy. The update finds its real severity.
             self.update_partition(id, |_| Some(()));
             return;
-        }
+        };
+
+        // A new ISR dates from the controller's decision, unless that had to wait for a majority.
+        let changed_ms = match known.isr_change {
+            Some(change)
+                if known.state.isr != state.isr && at_ms < change.at_ms + UNCOMMITTED_MAX_MS =>
+            {
+                change.at_ms
+            }
+            _ => at_ms,
+        };
 
         let liveness = self.brokers.liveness().clone();
-        let deposed = self.update_partition(id, |partition| {
+        let deposed = self.update_partition_at(id, changed_ms, |partition| {
             partition.min_isr = min_isr;
             Some(partition.apply_state(at_ms, state, &liveness))
         });

@@ -7,6 +7,7 @@
 
 mod brokers;
 mod metadata;
+mod outages;
 pub(super) mod partitions;
 mod snapshots;
 
@@ -54,6 +55,7 @@ impl Observer {
             self.brokers.bytes_in_per_s()
         };
         self.timeline.advance(moment, totals.no_leader + totals.stalled, input_rate);
+        self.outages.report_overdue(moment.at_ms, self.timeline.events_mut());
 
         self.brokers.sample_rates(moment.at_ms, &self.partitions, is_attached);
         self.partitions.topics_mut().sample_rates(moment.at_ms);
@@ -218,9 +220,8 @@ impl Observer {
         }
 
         if report.as_ref() != self.ledger.report() {
-            let lost_before = self.ledger.lost_count();
             self.ledger.set_report(report);
-            self.on_ledger_change(lost_before);
+            self.on_ledger_change();
         }
     }
 
@@ -249,14 +250,13 @@ impl Observer {
     /// Sets the losses of all producers, which include those of the ledger.
     pub fn set_audit_report(&mut self, report: Option<LedgerReport>) {
         if report.as_ref() != self.ledger.audit() {
-            let lost_before = self.ledger.lost_count();
             self.ledger.set_audit(report);
-            self.on_ledger_change(lost_before);
+            self.on_ledger_change();
         }
     }
 
-    fn on_ledger_change(&mut self, lost_before: u64) {
-        if self.ledger.lost_count() > lost_before {
+    fn on_ledger_change(&mut self) {
+        if self.losses.update(&self.ledger, &self.partitions) {
             self.on_records_lost();
         }
         self.changes.record_number_change();

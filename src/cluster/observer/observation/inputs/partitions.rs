@@ -68,11 +68,26 @@ impl Observer {
         id: PartitionId,
         change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
     ) -> Option<T> {
-        let (changed, transition) =
+        self.update_partition_at(id, self.timeline.now_ms(), change)
+    }
+
+    /// The same for a change that has happened at `at_ms`, before the observer learns of it.
+    pub(in crate::observation) fn update_partition_at<T>(
+        &mut self,
+        id: PartitionId,
+        at_ms: u64,
+        change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
+    ) -> Option<T> {
+        let change = |partition: &mut ObservedPartition| {
+            Some((partition.counted.has_working_isr(), change(partition)?))
+        };
+        let ((had_working_isr, changed), transition) =
             self.partitions.update(id, self.timeline.now_ms(), self.brokers.liveness(), change)?;
+
         if transition.from != transition.to {
             self.on_severity_change(id, transition);
         }
+        self.track_outage(id, at_ms, had_working_isr);
         Some(changed)
     }
 

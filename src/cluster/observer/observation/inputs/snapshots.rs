@@ -148,6 +148,7 @@ impl Observer {
         let at_ms = snapshot.at.as_millis();
         for replica in &snapshot.replicas {
             self.elections.measure_unclean(snapshot.broker, replica);
+            self.end_outage_on_commit(snapshot.broker, replica);
             self.partitions.count_records(self.timeline.now_ms(), snapshot.broker, replica);
             if let Some(update) =
                 self.partitions.compute_replica_update(at_ms, snapshot.broker, replica)

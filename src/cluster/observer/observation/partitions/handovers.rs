@@ -3,7 +3,10 @@
 //! Invariant: the cause of a change is fixed when it happens, so later faults do not alter the
 //! explanation of a loss.
 
+use kafkarium_engine::observe::CausalEventId;
+use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 /// How many changes are kept.
@@ -22,12 +25,34 @@ pub(crate) enum HandoverCause {
     LastKnownLeader,
 }
 
+/// The election behind a change of the leader.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-struct Handover {
+pub(crate) struct HandoverElection {
+    pub(crate) event: CausalEventId,
+    pub(crate) at_ms: u64,
+    pub(crate) leader: BrokerId,
+    /// The last leader before, and when it failed or was replaced.
+    pub(crate) former: Option<BrokerId>,
+    pub(crate) led_until_ms: u64,
+}
+
+/// A change of a partition's leader.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Handover {
     leader_epoch: i32,
-    cause: HandoverCause,
+    pub(crate) cause: HandoverCause,
+    /// `None` in older recordings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) election: Option<HandoverElection>,
     /// The log end of the new leader; `None` until it has taken over.
     start: Option<i64>,
+}
+
+impl Handover {
+    /// Whether the new leader had every committed record.
+    pub(crate) fn is_clean(&self) -> bool {
+        matches!(self.cause, HandoverCause::Replaced | HandoverCause::LeaderDied)
+    }
 }
 
 /// The last changes of a partition's leader, the oldest first. Recorded states share them.
@@ -39,12 +64,19 @@ impl Handovers {
         self.0.is_none()
     }
 
-    pub(crate) fn record_election(&mut self, leader_epoch: i32, cause: HandoverCause) {
+    pub(crate) fn record_election(
+        &mut self,
+        leader_epoch: i32,
+        cause: HandoverCause,
+        election: Option<HandoverElection>,
+    ) {
         let known = Arc::make_mut(self.0.get_or_insert_default());
+        // A new controller can decide an epoch again that its predecessor has not committed.
+        known.retain(|handover| handover.leader_epoch < leader_epoch);
         if known.len() == HANDOVERS_MAX {
             known.remove(0);
         }
-        known.push(Handover { leader_epoch, cause, start: None });
+        known.push(Handover { leader_epoch, cause, election, start: None });
     }
 
     /// Notes the offset at which the winner of an election has taken over.
@@ -57,31 +89,31 @@ impl Handovers {
         }
     }
 
-    /// The cause of the change that has lost the record at an offset: the first of those that have
-    /// begun nearest below it.
-    pub(crate) fn cause_of_loss(&self, offset: i64) -> Option<HandoverCause> {
-        let known = self.0.as_deref()?.iter();
-        let below = known.filter_map(|handover| {
-            Some((handover.start.filter(|start| *start <= offset)?, handover.cause))
-        });
-        below.min_by_key(|(start, _)| offset - start).map(|(_, cause)| cause)
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &Handover> + Clone {
+        self.0.iter().flat_map(|known| known.iter())
     }
 
-    /// The same for a record of a known leader epoch. Unless an unclean election has dropped it,
-    /// what counts is how its own leader has ended.
-    pub(crate) fn cause_of_loss_in_epoch(
-        &self,
-        offset: i64,
-        leader_epoch: i32,
-    ) -> Option<HandoverCause> {
-        let is_clean = |cause| matches!(cause, HandoverCause::Replaced | HandoverCause::LeaderDied);
-        let mut later =
-            self.0.as_deref()?.iter().filter(|handover| handover.leader_epoch > leader_epoch);
-        let next = later.clone().next()?.cause;
-        let dropped_by = later
-            .find(|handover| handover.start.is_some_and(|start| start <= offset))
-            .map_or(next, |handover| handover.cause);
-        Some(if is_clean(dropped_by) && is_clean(next) { next } else { dropped_by })
+    /// The lowest offset above this one at which a leader has taken over.
+    pub(crate) fn first_start_after(&self, offset: i64) -> Option<i64> {
+        self.iter().filter_map(|handover| handover.start).filter(|start| *start > offset).min()
+    }
+
+    /// The change that has lost the record at an offset, which was written in `leader_epoch` if
+    /// that is known.
+    pub(crate) fn behind_loss(&self, offset: i64, leader_epoch: Option<i32>) -> Option<Handover> {
+        let drops = |handover: &&Handover| handover.start.is_some_and(|start| start <= offset);
+        let Some(leader_epoch) = leader_epoch else {
+            // It is the first of those that have begun nearest below the record.
+            return self.iter().filter(drops).min_by_key(|one| Reverse(one.start)).copied();
+        };
+
+        // Unless an unclean election has dropped the record, what counts is how its own leader has
+        // ended. The loss can be found before the last leader has taken over.
+        let later = self.iter().filter(|handover| handover.leader_epoch > leader_epoch);
+        let next = later.clone().next()?;
+        let pending = later.clone().next_back().filter(|last| last.start.is_none());
+        let dropped_by = later.clone().find(drops).or(pending).unwrap_or(next);
+        Some(if dropped_by.is_clean() && next.is_clean() { *next } else { *dropped_by })
     }
 }
 
@@ -95,12 +127,13 @@ mod tests {
         for (epoch, cause, start) in
             [(1, HandoverCause::Replaced, 43), (2, HandoverCause::LeaderDied, 69)]
         {
-            handovers.record_election(epoch, cause);
+            handovers.record_election(epoch, cause, None);
             handovers.record_start(epoch, start);
         }
 
-        assert_eq!(handovers.cause_of_loss_in_epoch(69, 0), Some(HandoverCause::Replaced));
-        assert_eq!(handovers.cause_of_loss_in_epoch(69, 1), Some(HandoverCause::LeaderDied));
+        let cause = |epoch| handovers.behind_loss(69, Some(epoch)).map(|handover| handover.cause);
+        assert_eq!(cause(0), Some(HandoverCause::Replaced));
+        assert_eq!(cause(1), Some(HandoverCause::LeaderDied));
     }
 
     #[test]
@@ -112,12 +145,13 @@ mod tests {
             (3, HandoverCause::LeaderDied, 50),
             (4, HandoverCause::LeaderDied, 90),
         ] {
-            handovers.record_election(epoch, cause);
+            handovers.record_election(epoch, cause, None);
             handovers.record_start(epoch, start);
         }
 
-        assert_eq!(handovers.cause_of_loss(50), Some(HandoverCause::Replaced));
-        assert_eq!(handovers.cause_of_loss(90), Some(HandoverCause::LeaderDied));
-        assert_eq!(handovers.cause_of_loss(9), None);
+        let cause = |offset| handovers.behind_loss(offset, None).map(|handover| handover.cause);
+        assert_eq!(cause(50), Some(HandoverCause::Replaced));
+        assert_eq!(cause(90), Some(HandoverCause::LeaderDied));
+        assert_eq!(cause(9), None);
     }
 }

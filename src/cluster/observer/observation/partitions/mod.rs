@@ -21,6 +21,7 @@ mod rates;
 pub(super) mod replica;
 mod topic_tree;
 pub(super) mod topics;
+pub(super) mod write_obstacle;
 
 use super::shared_map::CowMap;
 use crate::observation::io_anomalies::BrokerIoAnomalyDetector;

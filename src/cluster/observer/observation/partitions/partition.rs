@@ -7,7 +7,7 @@
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
 use super::commits::CommittedEpochs;
-use super::handovers::{HandoverCause, Handovers};
+use super::handovers::{Handover, HandoverCause, HandoverElection, Handovers};
 use super::rates::PartitionRates;
 use super::replica::ObservedReplica;
 use kafkarium_command::values::join_ids;
@@ -329,7 +329,7 @@ impl ObservedPartition {
     }
 
     /// Notes an election, which may have found no leader. `has_former_died`: the process of the
-    /// last leader has ended abruptly.
+    /// last leader has ended abruptly. `former_failed_ms`: when that broker went down, if it is.
     pub(crate) fn record_election(
         &mut self,
         event: EventIdAndTime,
@@ -337,14 +337,13 @@ impl ObservedPartition {
         epoch: i32,
         reason: PartitionElectionReason,
         has_former_died: bool,
+        former_failed_ms: Option<u64>,
     ) {
         self.election = Some((event, reason));
 
         // It may be running again by the time that a later election finds a leader.
         self.has_leader_died |= has_former_died;
-        if leader.is_none() {
-            return;
-        }
+        let Some(leader) = leader else { return };
 
         let has_died = std::mem::take(&mut self.has_leader_died);
         let cause = match reason {
@@ -355,8 +354,14 @@ impl ObservedPartition {
         };
 
         // A new epoch of the same leader loses nothing.
-        if cause != HandoverCause::Replaced || leader != self.last_leader {
-            self.handovers.record_election(epoch, cause);
+        if cause != HandoverCause::Replaced || Some(leader) != self.last_leader {
+            let EventIdAndTime { at_ms, event } = event;
+            let replaced_ms =
+                if self.state.leader.is_some() { at_ms } else { self.leader_since_ms };
+            let led_until_ms = former_failed_ms.map_or(replaced_ms, |ms| ms.min(replaced_ms));
+            let election =
+                HandoverElection { event, at_ms, leader, former: self.last_leader, led_until_ms };
+            self.handovers.record_election(epoch, cause, Some(election));
         }
     }
 
@@ -367,10 +372,7 @@ impl ObservedPartition {
         offset: i64,
         leader_epoch: Option<i32>,
     ) -> Option<HandoverCause> {
-        let cause = match leader_epoch {
-            Some(epoch) => self.handovers.cause_of_loss_in_epoch(offset, epoch),
-            None => self.handovers.cause_of_loss(offset),
-        };
+        let cause = self.handovers.behind_loss(offset, leader_epoch).map(|handover| handover.cause);
 
         // Older recordings have only the last election.
         cause.or(match self.election {
@@ -380,6 +382,22 @@ impl ObservedPartition {
             }
             _ => None,
         })
+    }
+
+    /// The last change of its leader.
+    pub(crate) fn last_handover(&self) -> Option<Handover> {
+        Some(self.revise(*self.handovers.iter().next_back()?))
+    }
+
+    /// A change of its leader with its present cause: on an attached cluster, the last election
+    /// can turn out to be unclean later.
+    pub(crate) fn revise(&self, mut handover: Handover) -> Handover {
+        if let Some((last, PartitionElectionReason::Unclean)) = self.election
+            && handover.election.is_some_and(|election| election.event == last.event)
+        {
+            handover.cause = HandoverCause::Unclean;
+        }
+        handover
     }
 
     /// Returns to the committed metadata, because the decision in a newer event was never
@@ -561,6 +579,12 @@ impl ObservedPartition {
             report.role == observe::ReplicaRole::Leader
                 && report.leader_epoch >= self.state.leader_epoch
         })
+    }
+
+    /// The same by its event, which comes before its next report.
+    pub(super) fn has_begun_epoch(&self, leader: BrokerId) -> bool {
+        self.epoch_start.is_some_and(|(epoch, _)| epoch >= self.state.leader_epoch)
+            || self.has_taken_over(leader)
     }
 
     /// Whether the high watermark is from the present leader. Otherwise it is the last known one.

@@ -38,6 +38,8 @@ impl Observer {
             clients: self.clients.clone_for_recording(),
             faults: self.faults.clone_for_recording(),
             ledger: self.ledger.clone(),
+            losses: self.losses.clone(),
+            outages: self.outages.clone_for_recording(),
             rules: self.rules.clone_for_recording(),
             planner: SnapshotPlanner::default(),
             changes: self.changes,
@@ -90,6 +92,7 @@ impl Observer {
             + self.partitions.unshared_bytes(&other.partitions)
             + self.coordinators.unshared_bytes(&other.coordinators)
             + self.timeline.events().ongoing_unshared_bytes(other.timeline.events())
+            + self.outages.unshared_bytes(&other.outages)
             + self.clients.unshared_bytes(&other.clients)
             + self.controller.history().unshared_bytes(other.controller.history())
             + self.log_details.unshared_bytes(&other.log_details)

@@ -18,7 +18,9 @@ use super::super::event_ring::EventRing;
 use super::super::groups::ObservedGroups;
 use super::super::host_info::HostInfo;
 use super::super::ledger::ObservedLedger;
+use super::super::losses::{Loss, ObservedLosses};
 use super::super::metadata::ObservedMetadata;
+use super::super::outages::{ObservedOutages, OngoingOutages};
 use super::super::partition::LivenessByBroker;
 use super::super::partitions::ObservedPartitions;
 use super::super::partitions::elections::{ObservedElections, ObservedUncleanElection};
@@ -74,6 +76,10 @@ struct StoredState<'a> {
     ledger: Option<Cow<'a, LedgerReport>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     audit: Option<Cow<'a, LedgerReport>>,
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "crate::once::option")]
+    newest_loss: Option<Arc<Loss>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty", with = "crate::once")]
+    outages: OngoingOutages,
     notice: Option<Cow<'a, str>>,
     #[serde(rename = "http")]
     http_url: Option<Cow<'a, str>>,
@@ -124,6 +130,8 @@ impl<'a> StoredState<'a> {
             clients,
             faults,
             ledger,
+            losses,
+            outages,
             rules,
             planner: _,
             changes,
@@ -148,6 +156,8 @@ impl<'a> StoredState<'a> {
             links: Cow::Borrowed(faults.links()),
             ledger: ledger.report().map(Cow::Borrowed),
             audit: ledger.audit().map(Cow::Borrowed),
+            newest_loss: losses.to_stored(),
+            outages: Arc::clone(outages.ongoing()),
             notice: host.notice().map(Cow::Borrowed),
             http_url: host.http_url().map(Cow::Borrowed),
             unknown_since_ms: rules.unknown_since_ms(),
@@ -219,6 +229,8 @@ impl<'a> StoredState<'a> {
                 self.ledger.map(Cow::into_owned),
                 self.audit.map(Cow::into_owned),
             ),
+            losses: ObservedLosses::restore(self.newest_loss),
+            outages: ObservedOutages::restore(self.outages),
             rules: RuleChecks::restore(self.broken, self.unknown_since_ms),
             planner: SnapshotPlanner::default(),
             changes: ChangeTracker::restore(

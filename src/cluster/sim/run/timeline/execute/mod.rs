@@ -12,6 +12,8 @@ mod failover_tests;
 #[cfg(test)]
 mod failure_tests;
 mod host;
+#[cfg(test)]
+mod outage_tests;
 mod query;
 #[cfg(test)]
 mod replication_tests;

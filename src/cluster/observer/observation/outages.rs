@@ -1,0 +1,193 @@
+//! The outages of users' partitions: the times in which one would acknowledge no write with
+//! `acks=all`. An outage that is over gets a line on the timeline.
+//!
+//! Invariants: partitions with the same cause share a line. Only partitions in an outage, and those
+//! that share its cause, are kept.
+//!
+//! Not here: what keeps a partition from acknowledging (`partitions/write_obstacle`), and the
+//! outages of brokers (`brokers/broker`).
+
+use super::event_ring::{EventRing, NewClusterEvent};
+use kafkarium_base::format::format_duration_compact;
+use kafkarium_engine::observe::CausalEventId;
+use kafkarium_protocol::ids::PartitionId;
+use kafkarium_view::{PartitionName, TimelineEventKind};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A shorter outage gets no line, in milliseconds.
+const REPORTED_FROM_MS: u64 = 100;
+/// How long the line of an outage waits for the other partitions with its cause, in milliseconds.
+const SHARED_LINE_WAIT_MS: u64 = 2_000;
+/// The most faults that are kept as the causes of one outage.
+const CAUSES_MAX: usize = 8;
+/// The approximate size of an outage in memory.
+const OUTAGE_BYTES: usize = 160;
+
+/// An outage that lasts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WriteOutage {
+    pub(crate) name: PartitionName,
+    pub(crate) since_ms: u64,
+    /// The fault that has begun it.
+    pub(crate) cause: Option<CausalEventId>,
+    /// All faults that have kept the partition from acknowledging meanwhile.
+    pub(crate) faults: Vec<CausalEventId>,
+    /// A record has waited behind a cut link.
+    pub(crate) has_cut: bool,
+    /// Only the metadata shows it, which a leader that the controller has lost does not follow.
+    pub(crate) is_by_metadata: bool,
+}
+
+impl WriteOutage {
+    pub(crate) fn add_faults(&mut self, faults: &[CausalEventId]) {
+        add_distinct(&mut self.faults, faults);
+    }
+}
+
+fn add_distinct(known: &mut Vec<CausalEventId>, faults: &[CausalEventId]) {
+    for fault in faults {
+        if known.len() < CAUSES_MAX && !known.contains(fault) {
+            known.push(*fault);
+        }
+    }
+}
+
+/// The outages that last. Recorded states share them.
+pub(crate) type OngoingOutages = Arc<BTreeMap<PartitionId, WriteOutage>>;
+
+/// An outage that is over.
+#[derive(Debug, Clone)]
+struct EndedOutage {
+    id: PartitionId,
+    name: PartitionName,
+    at_ms: u64,
+    duration_ms: u64,
+}
+
+/// The outages of one cause, until the last of them has its line.
+#[derive(Debug, Clone, Default)]
+struct SharedLine {
+    ongoing_count: usize,
+    /// Those that are over, and are in no line yet.
+    unreported: Vec<EndedOutage>,
+    /// The partitions of all that are over, and the longest time in milliseconds.
+    partitions: BTreeSet<PartitionId>,
+    longest_ms: u64,
+    faults: Vec<CausalEventId>,
+    /// The entry with those that have ended earlier. The next one replaces it.
+    entry: Option<u64>,
+}
+
+/// The outages that last, and those that wait for their line.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ObservedOutages {
+    ongoing: OngoingOutages,
+    lines: BTreeMap<Option<CausalEventId>, SharedLine>,
+}
+
+impl ObservedOutages {
+    /// From the fields of a recording.
+    pub(crate) fn restore(ongoing: OngoingOutages) -> ObservedOutages {
+        ObservedOutages { ongoing, lines: BTreeMap::new() }
+    }
+
+    /// A copy without what only later lines need.
+    pub(crate) fn clone_for_recording(&self) -> ObservedOutages {
+        ObservedOutages::restore(Arc::clone(&self.ongoing))
+    }
+
+    /// Their size in memory, unless they are shared with others.
+    pub(crate) fn unshared_bytes(&self, other: &ObservedOutages) -> usize {
+        let is_shared = Arc::ptr_eq(&self.ongoing, &other.ongoing);
+        if is_shared { 0 } else { self.ongoing.len() * OUTAGE_BYTES }
+    }
+
+    pub(crate) fn ongoing(&self) -> &OngoingOutages {
+        &self.ongoing
+    }
+
+    /// Whether an outage lasts, or waits for its line.
+    pub(crate) fn is_any_open(&self) -> bool {
+        !self.lines.is_empty()
+    }
+
+    /// Begins the outage of a partition, or updates the one that it has.
+    pub(crate) fn set(&mut self, id: PartitionId, outage: WriteOutage) {
+        match self.ongoing.get(&id) {
+            Some(known) if *known == outage => return,
+            Some(_) => {}
+            None => self.lines.entry(outage.cause).or_default().ongoing_count += 1,
+        }
+        Arc::make_mut(&mut self.ongoing).insert(id, outage);
+    }
+
+    /// Ends the outage of a partition, if it has one.
+    pub(crate) fn end(&mut self, id: PartitionId, at_ms: u64, events: &mut EventRing) {
+        if !self.ongoing.contains_key(&id) {
+            return;
+        }
+        let Some(outage) = Arc::make_mut(&mut self.ongoing).remove(&id) else { return };
+        let Some(line) = self.lines.get_mut(&outage.cause) else { return };
+
+        line.ongoing_count -= 1;
+        let duration_ms = at_ms.saturating_sub(outage.since_ms);
+        if duration_ms >= REPORTED_FROM_MS {
+            line.partitions.insert(id);
+            line.longest_ms = line.longest_ms.max(duration_ms);
+            add_distinct(&mut line.faults, &outage.faults);
+            line.unreported.push(EndedOutage { id, name: outage.name, at_ms, duration_ms });
+        }
+
+        if line.ongoing_count == 0 {
+            line.report(outage.cause, events);
+            self.lines.remove(&outage.cause);
+        }
+    }
+
+    /// Reports the outages that have waited long enough for the others with their cause.
+    pub(crate) fn report_overdue(&mut self, now_ms: u64, events: &mut EventRing) {
+        for (cause, line) in &mut self.lines {
+            if line.unreported.first().is_some_and(|one| now_ms >= one.at_ms + SHARED_LINE_WAIT_MS)
+            {
+                line.report(*cause, events);
+            }
+        }
+    }
+}
+
+impl SharedLine {
+    /// Adds the line of all outages that are over, if one of them is new.
+    fn report(&mut self, cause: Option<CausalEventId>, events: &mut EventRing) {
+        let mut singles = Vec::new();
+        for EndedOutage { id, name, at_ms, duration_ms } in std::mem::take(&mut self.unreported) {
+            let duration = format_duration_compact(duration_ms);
+            singles.push(NewClusterEvent {
+                event: events.allocate_host_event_id(),
+                cause,
+                at_ms,
+                kind: TimelineEventKind::WritesUnavailable,
+                text: format!("{name} accepted no writes with acks=all for {duration}"),
+                broker: None,
+                partition: Some((id, name)),
+                is_ongoing: false,
+            });
+        }
+        let Some(last) = singles.iter().max_by_key(|single| single.at_ms) else { return };
+
+        let longest = format_duration_compact(self.longest_ms);
+        let (text, partition) = match (&last.partition, self.partitions.len()) {
+            (Some((_, name)), 1) => (
+                format!("{name} accepted no writes with acks=all for {longest}"),
+                last.partition.clone(),
+            ),
+            (_, count) => (
+                format!("{count} partitions accepted no writes with acks=all for up to {longest}"),
+                None,
+            ),
+        };
+        let summary = NewClusterEvent { text, partition, ..last.clone() };
+        self.entry = Some(events.add_summary(summary, &singles, self.faults.clone(), self.entry));
+    }
+}
