@@ -51,6 +51,11 @@ pub enum ConsoleOnlyCommand {
         /// From which offset on; `None`: the end.
         offset: Option<i64>,
     },
+    /// `xray --records`, which the cluster answers for the selected partition.
+    SelectedPartitionRecords {
+        /// From which offset on; `None`: from where a replica diverges.
+        offset: Option<i64>,
+    },
     /// `keep crash.krec`.
     SaveRecording(PathBuf),
     /// `sql select count(*) from orders`; empty: opens the editor.
@@ -83,6 +88,9 @@ pub(crate) fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyComm
     };
 
     match command {
+        Ok(Command::Console(ConsoleCommand::Xray {
+            partition: Some(_), records: true, ..
+        })) => None,
         Ok(Command::Console(command)) => Some(to_console_only_command(command)),
         Ok(_) => None,
         Err(error) => Some(Err(error.to_string())),
@@ -112,11 +120,16 @@ fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand
             PartitionSortArg::Behind => PartitionRowOrder::RecordsBehind,
             PartitionSortArg::Rate => PartitionRowOrder::Rate,
         }),
-        ConsoleCommand::Xray { partition, offset } => ConsoleOnlyCommand::PartitionDetail {
-            partition: partition
-                .map(|partition| PartitionName::new(&partition.topic, partition.partition)),
-            offset,
-        },
+        ConsoleCommand::Xray { offset, records: true, .. } => {
+            ConsoleOnlyCommand::SelectedPartitionRecords { offset }
+        }
+        ConsoleCommand::Xray { partition, offset, records: false } => {
+            ConsoleOnlyCommand::PartitionDetail {
+                partition: partition
+                    .map(|partition| PartitionName::new(&partition.topic, partition.partition)),
+                offset,
+            }
+        }
         ConsoleCommand::Sql { query } => ConsoleOnlyCommand::Sql(query.unwrap_or_default()),
         ConsoleCommand::Learn { name: None } => ConsoleOnlyCommand::Learn(None),
         ConsoleCommand::Learn { name: Some(name) } => {

@@ -6,7 +6,7 @@ use kafkarium_command::{DisplayRecord, RawRecordFields};
 use std::fmt::Write;
 
 /// Bytes as people can read them: valid UTF-8 as it is, and any other byte as `\xNN`.
-fn escape_bytes(bytes: &Bytes) -> String {
+pub fn escape_bytes(bytes: &Bytes) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
         text.push_str(chunk.valid());

@@ -30,7 +30,7 @@ mod share_member;
 pub mod source;
 pub mod stall;
 
-pub use display_record::{copy_record_bytes, to_display_record};
+pub use display_record::{copy_record_bytes, escape_bytes, to_display_record};
 pub use pacer::{ClockSpeed, RecordPacer};
 pub use source::LoadRecordSource;
 

@@ -29,6 +29,7 @@ use kafkarium_command::{
     BrokerSelector, ClusterPredicate, Command, Reply, RunCommandDuration, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::io::LogReader;
 use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -354,6 +355,14 @@ impl HostQueries for LiveCluster {
         request: &PartitionDetailRequest,
     ) -> Result<Option<Box<PartitionDetailView>>, CommandError> {
         Ok(self.inner.read_partition_detail(request))
+    }
+
+    fn read_store<T: Send + 'static>(
+        &mut self,
+        id: BrokerId,
+        read: impl FnOnce(&dyn LogReader) -> T + Send + 'static,
+    ) -> Option<T> {
+        self.inner.read_store(id, read)
     }
 
     fn read_records(

@@ -5,23 +5,26 @@
 use crate::client_processes::{ClientActivity, ClientProcessResolver};
 use crate::history::HostHistoryEvent;
 use crate::live_observer::LiveObserver;
+use crate::mailbox::PriorityMailboxMessage;
 use crate::socket_server::SocketServer;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_config::options::Durability;
+use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_observer::observation::{DiskUsage, Observer, active_faults};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_storage::inspect_closed_store;
+use kafkarium_storage::{BrokerStore, inspect_closed_store};
 use kafkarium_view::cluster_api::ClusterReportScope;
 use kafkarium_view::{PartitionDetailRequest, PartitionDetailView};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::mpsc::channel;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -29,6 +32,8 @@ use std::time::{Duration, Instant};
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(500);
 /// The observer has fallen behind if it lacks more events than this.
 const UNOBSERVED_EVENTS_MAX: u64 = 5_000;
+/// How long a command waits for a running broker to read from its store.
+const STORE_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Feeds the observer of a cluster that no console or command watches, before events or first
 /// fetches are dropped. After a gap in the events, losses would be unknown for good.
@@ -51,10 +56,19 @@ impl ObserverCatchUp {
         let now = host.clock.now();
         let is_behind = host.history.unobserved_count() > UNOBSERVED_EVENTS_MAX
             || host.lock_subscriptions().awaits_start_offsets(now);
-        // The silence of a link is measured over time, so a later `status` could not find it alone.
-        if is_behind || host.with_link_faults(|links| links.faulty_links().next().is_some()) {
+        // The silence of a link and the outage of a partition are measured over time, so a later
+        // `status` could not find them alone.
+        let has_faulty_link = host.with_link_faults(|links| links.faulty_links().next().is_some());
+        let is_measuring = has_faulty_link || host.lock_observer().observer.has_open_outage();
+        if is_behind || is_measuring {
             let supervisor = Arc::clone(supervisor);
-            let refresh = move || supervisor.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+            let refresh = move || {
+                if is_measuring {
+                    supervisor.refresh_group_snapshots(Some(Vec::new()));
+                } else {
+                    supervisor.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+                }
+            };
             // Without a thread, the next check tries again.
             self.refresh = std::thread::Builder::new().name("observer".into()).spawn(refresh).ok();
         }
@@ -124,6 +138,28 @@ impl Supervisor {
             self.inspect_store_if_down(id, |store| observer.read_selected_from_store(id, store));
         }
         observer.partition_detail_view(request)
+    }
+
+    /// Reads from the store of a broker: on its thread while it runs, and else from a copy.
+    pub(super) fn read_store<T: Send + 'static>(
+        &self,
+        id: BrokerId,
+        read: impl FnOnce(&dyn LogReader) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (reply, receiver) = channel();
+        // The caller may have given up.
+        let respond = move |store: &dyn LogReader| drop(reply.send(read(store)));
+
+        let slots = self.lock_brokers();
+        if let Some(slot) = slots.get(&id).filter(|slot| is_broker_alive(slot)) {
+            let inspect = move |_: &Broker, store: &BrokerStore| respond(store);
+            slot.mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(inspect)));
+            drop(slots);
+        } else {
+            drop(slots);
+            self.inspect_store_if_down(id, respond);
+        }
+        receiver.recv_timeout(STORE_READ_TIMEOUT).ok()
     }
 
     /// Calls `inspect` if a broker is down and its store can be read.

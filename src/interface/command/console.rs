@@ -73,6 +73,9 @@ pub enum ConsoleCommand {
         /// The first offset to show
         #[arg(long, value_name = "N", value_parser = parse_offset)]
         offset: Option<i64>,
+        /// Print records instead: those from where a replica diverges, or else the last ones
+        #[arg(long)]
+        records: bool,
     },
     /// Query topics with SQL
     Sql {

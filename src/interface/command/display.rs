@@ -498,12 +498,13 @@ fn console_command_line(command: &ConsoleCommand) -> CommandLine {
             .arg(order.to_possible_value().expect("every order has a name").get_name()),
         ConsoleCommand::Legend { state } => switch("legend", state),
         ConsoleCommand::Motion { state } => switch("motion", state),
-        ConsoleCommand::Xray { partition, offset } => {
+        ConsoleCommand::Xray { partition, offset, records } => {
             let line = with_optional_arg(
                 CommandLine::new("xray"),
                 partition.as_ref().map(ToString::to_string).as_deref(),
             );
-            if let Some(offset) = offset { line.flag("--offset", offset) } else { line }
+            let line = if let Some(offset) = offset { line.flag("--offset", offset) } else { line };
+            line.flag_if("--records", *records)
         }
         ConsoleCommand::Sql { query } => {
             with_optional_arg(CommandLine::new("sql"), query.as_deref())

@@ -767,8 +767,9 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "The console opens the Partition screen. Elsewhere it prints each replica's leader \
          epochs, the offset at which it diverges from the leader, and up to 400 batches, like \
          `kafka-dump-log`. It also reads the logs of a broker that is down, if these are smaller \
-         than 1 GiB.",
-        &["xray orders-0", "xray orders-0 --offset 12840"],
+         than 1 GiB. `--records` prints up to 20 records of each replica that diverges, and of the \
+         leader, also in the console. That shows which records a failover has lost.",
+        &["xray orders-0", "xray orders-0 --offset 12840", "xray orders-0 --records"],
         &["topic describe"],
     ),
     define_help(

@@ -445,6 +445,9 @@ fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cm
         ConsoleOnlyCommand::PartitionDetail { partition: name, offset } => {
             partition::open_at_offset(model, name, offset)
         }
+        ConsoleOnlyCommand::SelectedPartitionRecords { offset } => {
+            return partition::print_records(model, offset);
+        }
         ConsoleOnlyCommand::Sql(sql) if sql.is_empty() => {
             return query::open_topic_query(model, "");
         }

@@ -438,7 +438,16 @@ fn xray_reads_the_batches_of_running_brokers_and_of_one_that_is_down() {
             "{durability:?}"
         );
 
-        execute_ok(&cluster, "start 1 3");
+        let records = reply_data(&cluster, "xray dump-0 --records")["replicas"][0].clone();
+        assert_eq!(records["records"][1]["value"], "second", "{records}");
+
+        // Without a running leader, it reads the disks of all replicas.
+        execute_ok(&cluster, "kill 2");
+        let replicas = reply_data(&cluster, "xray dump-0 --records")["replicas"].clone();
+        let counts = [0, 1, 2].map(|index| replicas[index]["records"].as_array().map(Vec::len));
+        assert_eq!(counts, [Some(1), Some(2), Some(2)], "{replicas}");
+
+        execute_ok(&cluster, "start 1 2 3");
         execute_ok(&cluster, "wait log-end dump-0 on 1 = 2 --within 60s");
         cluster.shut_down();
     }

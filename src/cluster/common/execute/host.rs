@@ -11,6 +11,7 @@ use kafkarium_command::predicate::{
 };
 use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::io::LogReader;
 use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
@@ -137,6 +138,14 @@ pub trait HostQueries: HostNodes {
         &mut self,
         request: &PartitionDetailRequest,
     ) -> Result<Option<Box<PartitionDetailView>>, CommandError>;
+
+    /// Reads from the store of a broker, also of one that is down. `None` if it has none that can
+    /// be read.
+    fn read_store<T: Send + 'static>(
+        &mut self,
+        id: BrokerId,
+        read: impl FnOnce(&dyn LogReader) -> T + Send + 'static,
+    ) -> Option<T>;
 
     /// Reads existing records, `max` at most, and waits for none.
     ///

@@ -19,6 +19,7 @@ mod host;
 mod lifecycle;
 pub mod pipelines;
 mod record_sample;
+mod replica_records;
 mod restart;
 mod start;
 mod status;
@@ -132,8 +133,8 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);
             pipelines::execute_pipelines(&graph, name.as_deref(), tapping, read)
         }
-        Command::Console(ConsoleCommand::Xray { partition, offset }) => {
-            xray::execute_xray(host, partition.as_ref(), *offset)
+        Command::Console(ConsoleCommand::Xray { partition, offset, records }) => {
+            xray::execute_xray(host, partition.as_ref(), *offset, *records)
         }
         Command::Topic(TopicCommand::Describe { name }) => describe::execute_describe(host, name),
         // Requests to the brokers, and commands that the host or a fault edit has handled above.

@@ -286,7 +286,7 @@ impl PipelineRecordSampler<'_> {
 }
 
 /// A value in a line of a table.
-fn truncate_value(value: Option<&str>) -> String {
+pub(super) fn truncate_value(value: Option<&str>) -> String {
     let Some(value) = value else { return "(tombstone)".to_owned() };
     let mut letters = value.chars().map(|letter| if letter.is_control() { ' ' } else { letter });
     let mut short: String = letters.by_ref().take(VALUE_CHARS_MAX).collect();

@@ -1,7 +1,7 @@
 //! `xray` outside a console: the leader epochs and batches of a partition's replicas, as text and
 //! as JSON.
 
-use super::{CommandError, CommandResult, HostQueries};
+use super::{CommandError, CommandResult, HostQueries, replica_records};
 use kafkarium_base::format::format_table;
 use kafkarium_base::log_summary::BatchSummary;
 use kafkarium_command::values::join_ids;
@@ -13,11 +13,12 @@ use kafkarium_view::{
 use serde_json::{Value, json};
 
 /// Shows every replica from an offset on. Each broker reports a limited number of batches, so the
-/// reply names the next offset.
+/// reply names the next offset. `shows_records` prints records instead of batches.
 pub(super) fn execute_xray(
     host: &mut impl HostQueries,
     partition: Option<&PartitionArg>,
     offset: Option<i64>,
+    shows_records: bool,
 ) -> CommandResult {
     let Some(partition) = partition else {
         return Err(CommandError::Usage(
@@ -31,6 +32,9 @@ pub(super) fn execute_xray(
     let detail = host
         .partition_detail(&request)?
         .ok_or_else(|| format!("there is no partition {partition}"))?;
+    if shows_records {
+        return replica_records::execute_xray_records(host, &detail, offset);
+    }
 
     let mut paragraphs = vec![describe_partition(&detail)];
     paragraphs
@@ -47,7 +51,7 @@ fn if_set(value: impl Into<i64>) -> Option<i64> {
     Some(value.into()).filter(|value| *value >= 0)
 }
 
-fn state_name(state: ReplicaSyncStatus) -> &'static str {
+pub(super) fn state_name(state: ReplicaSyncStatus) -> &'static str {
     match state {
         ReplicaSyncStatus::Leader => "leader",
         ReplicaSyncStatus::InSync => "in sync",
@@ -75,7 +79,7 @@ fn next_offset(replica: &ReplicaLogView) -> Option<i64> {
     (next < replica.log_end?).then_some(next)
 }
 
-fn describe_partition(detail: &PartitionDetailView) -> String {
+pub(super) fn describe_partition(detail: &PartitionDetailView) -> String {
     format!(
         "{} · leader {} · epoch {} · isr {} · high watermark {} · last stable offset {}",
         detail.name,

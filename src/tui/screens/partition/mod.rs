@@ -13,7 +13,7 @@ mod view;
 pub(crate) use state::PartitionScreen;
 
 pub(crate) use update::{
-    on_view, open, open_at_offset, selected_detail, selected_replica, update_axis,
+    on_view, open, open_at_offset, print_records, selected_detail, selected_replica, update_axis,
 };
 
 use super::ScreenSpec;

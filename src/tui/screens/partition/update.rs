@@ -18,6 +18,7 @@ use crate::update::actions::open_palette;
 use crate::update::changes;
 use crate::update::toasts::dismiss_notices;
 use crate::widgets::offset_axis;
+use kafkarium_command::{Command, ConsoleCommand, PartitionArg};
 use kafkarium_view::{BrokerId, PartitionDetailRequest, PartitionDetailView, PartitionName};
 use std::sync::Arc;
 
@@ -113,6 +114,17 @@ pub(crate) fn open_at_offset(model: &mut Model, name: Option<PartitionName>, off
     if let Some(offset) = offset {
         go_to_offset(model, offset);
     }
+}
+
+/// Asks the cluster for the records in the replicas of the selected partition.
+pub(crate) fn print_records(model: &mut Model, offset: Option<i64>) -> Vec<Cmd> {
+    // The row of a topic stands for its first partition.
+    let partition = model.cluster.list.selected.as_ref().map(|name| PartitionArg {
+        topic: name.topic.to_string(),
+        partition: name.partition.max(0),
+    });
+    let command = Command::Console(ConsoleCommand::Xray { partition, offset, records: true });
+    vec![Cmd::Submit(command.to_string())]
 }
 
 fn select_partition(model: &mut Model, name: PartitionName) {

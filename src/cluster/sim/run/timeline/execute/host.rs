@@ -201,6 +201,14 @@ impl HostQueries for SimTimeline {
         Ok(feed.observer.partition_detail_view(request))
     }
 
+    fn read_store<T: Send + 'static>(
+        &mut self,
+        id: BrokerId,
+        read: impl FnOnce(&dyn LogReader) -> T + Send + 'static,
+    ) -> Option<T> {
+        Some(read(&self.world().nodes.get(&id)?.disk))
+    }
+
     /// Reads records without a trace in the run, and without virtual time.
     fn read_records(
         &mut self,
