@@ -2,6 +2,7 @@
 //! cluster.
 
 mod accidents;
+mod after_failover;
 mod calm;
 mod charts;
 mod clients;
