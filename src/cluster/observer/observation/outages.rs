@@ -34,9 +34,11 @@ pub(crate) struct WriteOutage {
     pub(crate) cause: Option<CausalEventId>,
     /// All faults that have kept the partition from acknowledging meanwhile.
     pub(crate) faults: Vec<CausalEventId>,
-    /// A record has waited behind a cut link.
-    pub(crate) has_cut: bool,
+    /// The leader epoch and the high watermark at which a record has waited behind a cut link.
+    #[serde(skip)]
+    pub(crate) cut_at: Option<(i32, Option<i64>)>,
     /// Only the metadata shows it, which a leader that the controller has lost does not follow.
+    #[serde(skip)]
     pub(crate) is_by_metadata: bool,
 }
 

@@ -9,6 +9,7 @@ use super::super::partition::{ObservedPartition, liveness_of};
 use super::super::partitions::write_obstacle::{WriteObstacle, is_down};
 use kafkarium_engine::observe::{CausalEventId, ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::PartitionSeverity;
 
 /// A fault behind an outage.
 #[derive(Debug, Clone, Copy)]
@@ -31,12 +32,21 @@ impl Observer {
             return;
         }
 
+        // A commit ends the wait behind a cut, even if the next record waits behind another one.
+        let cut_at = self.outages.ongoing().get(&id).and_then(|outage| outage.cut_at);
+        if cut_at.is_some_and(|(epoch, offset)| {
+            epoch == partition.state.leader_epoch && offset < partition.high_watermark
+        }) {
+            let committed_ms = partition.stalled_since_ms.map_or(at_ms, |ms| ms.min(at_ms));
+            self.outages.end(id, committed_ms, self.timeline.events_mut());
+        }
+
         let known = self.outages.ongoing().get(&id);
         let obstacle = partition.write_obstacle(
             self.brokers.liveness(),
             self.controller.active(),
             |one, other| self.faults.cut_between(one, other).is_some(),
-            known.is_some_and(|outage| outage.has_cut),
+            known.is_some_and(|outage| outage.cut_at.is_some()),
         );
         let Some(obstacle) = obstacle else {
             if !known.is_some_and(|outage| awaits_reconnect(partition, outage)) {
@@ -60,7 +70,10 @@ impl Observer {
                     }
                     (WriteObstacle::Cut(..), _) => {
                         let cut_ms = newest_fault.map_or(0, |fault| fault.at_ms);
-                        partition.stalled_since_ms.unwrap_or(at_ms).max(cut_ms)
+                        // The time in which the leader was suspended is an outage of its own.
+                        let leader = partition.state.leader.and_then(|id| self.brokers.get(id));
+                        let running_ms = leader.map_or(0, |leader| leader.since_ms);
+                        partition.stalled_since_ms.unwrap_or(at_ms).max(cut_ms).max(running_ms)
                     }
                     // A cluster starts, a topic is created, or a leader hands over.
                     _ => return,
@@ -70,14 +83,18 @@ impl Observer {
                     since_ms,
                     cause: newest_fault.map(|fault| fault.event),
                     faults: Vec::new(),
-                    has_cut: false,
+                    cut_at: None,
                     is_by_metadata: true,
                 }
             }
         };
 
         outage.add_faults(&Vec::from_iter(faults.iter().map(|fault| fault.event)));
-        outage.has_cut |= matches!(obstacle, WriteObstacle::Cut(..));
+        if matches!(obstacle, WriteObstacle::Cut(..))
+            && partition.counted.severity == PartitionSeverity::Stalled
+        {
+            outage.cut_at = Some((partition.state.leader_epoch, partition.high_watermark));
+        }
         outage.is_by_metadata &=
             matches!(obstacle, WriteObstacle::Metadata | WriteObstacle::Handover);
         self.outages.set(id, outage);
@@ -142,7 +159,7 @@ impl Observer {
 
 /// Whether a cut is healed, and the record that has waited behind it still does.
 fn awaits_reconnect(partition: &ObservedPartition, outage: &WriteOutage) -> bool {
-    outage.has_cut
+    outage.cut_at.is_some()
         && partition.stalled_since_ms.is_some_and(|since_ms| since_ms <= outage.since_ms)
         && partition.isr_change.is_none_or(|change| change.at_ms < outage.since_ms)
 }

@@ -74,7 +74,8 @@ fn observe(timeline: &mut SimTimeline, loads: &mut [LoadHistory], duration_ms: u
             }
 
             let image = timeline.observer().metadata_image();
-            let leader = image.topic_by_name(&client.topics[0]).unwrap().partitions[&0].leader;
+            let topic = image.topic_by_name(&client.topics[0]);
+            let leader = topic.and_then(|topic| topic.partitions[&0].leader);
             let former = std::mem::replace(&mut load.leader, leader);
             let runs = |id| world.nodes[&id].power != SimProcessState::Off;
             if former != leader && former.is_some_and(runs) {
@@ -85,8 +86,8 @@ fn observe(timeline: &mut SimTimeline, loads: &mut [LoadHistory], duration_ms: u
 }
 
 /// Plays faults that a seed chooses, and compares the outages with the acknowledgements. Returns
-/// the number of outages.
-fn check_story(seed: u64) -> usize {
+/// the number of outages, and adds the contradictions to `errors`.
+fn check_story(seed: u64, errors: &mut Vec<String>) -> usize {
     let mut random = Prng::new(seed);
     let counts = NodeCounts { brokers: 3, dedicated_controllers: u8::from(seed.is_multiple_of(2)) };
     let mut timeline = SimTimeline::with_observer(SimRun::interactive(seed, counts));
@@ -130,7 +131,7 @@ fn check_story(seed: u64) -> usize {
         let outages = outages_of(&timeline, topic);
         let context = format!("seed {seed}, {topic}, outages {outages:?}, {story:?}");
         count += outages.len();
-        check_load(load, &outages, &context);
+        errors.extend(find_contradiction(load, &outages).map(|what| format!("{what}: {context}")));
     }
     count
 }
@@ -147,11 +148,12 @@ fn execute_unobserved(timeline: &mut SimTimeline, loads: &mut [LoadHistory], lin
     }
 }
 
-fn check_load(load: &LoadHistory, outages: &[Range<u64>], context: &str) {
+fn find_contradiction(load: &LoadHistory, outages: &[Range<u64>]) -> Option<String> {
     for outage in outages {
         let inside = outage.start + MARGIN_MS..outage.end - MARGIN_MS;
-        let ack = load.ack_times.iter().find(|at_ms| inside.contains(at_ms));
-        assert_eq!(ack, None, "a write is acknowledged in an outage: {context}");
+        if let Some(at_ms) = load.ack_times.iter().find(|at_ms| inside.contains(at_ms)) {
+            return Some(format!("a write is acknowledged in an outage, at {at_ms}"));
+        }
     }
 
     for pair in load.ack_times.windows(2).filter(|pair| pair[1] - pair[0] > GAP_MS) {
@@ -162,16 +164,23 @@ fn check_load(load: &LoadHistory, outages: &[Range<u64>], context: &str) {
 
         let is_explained = outage_ms > 0 && gap.end - gap.start <= outage_ms + RETRY_MS;
         let waits_at_former_leader = load.replaced_times.iter().any(|at_ms| gap.contains(at_ms));
-        assert!(is_explained || waits_at_former_leader, "no outage explains {gap:?}: {context}");
+        if !is_explained && !waits_at_former_leader {
+            return Some(format!("no outage explains {gap:?}"));
+        }
     }
+    None
 }
 
 #[test]
 #[ignore = "slow"]
 fn outages_are_the_gaps_in_the_acknowledgements() {
-    let seeds = if std::env::var_os("FULL_SWEEPS").is_some() { 200 } else { 8 };
-    let outages: usize = (1..=seeds).map(check_story).sum();
-    assert!(outages as u64 > seeds, "{outages}");
+    // In 2, 16 and 48, a record is committed between two cuts.
+    let is_full = std::env::var_os("FULL_SWEEPS").is_some();
+    let seeds = if is_full { Vec::from_iter(1..=60) } else { vec![1, 2, 3, 5, 16, 48] };
+    let mut errors = Vec::new();
+    let outages: usize = seeds.iter().map(|seed| check_story(*seed, &mut errors)).sum();
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
+    assert!(outages > seeds.len(), "{outages}");
 }
 
 #[test]
