@@ -28,6 +28,8 @@ use std::time::{Duration, Instant};
 
 /// How often an idle process checks for a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How often the offsets of groups are sampled, as in an attached console.
+const GROUP_SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How many bytes of events are written at once.
 const CHUNK_BYTES: usize = 1 << 16;
@@ -131,8 +133,13 @@ fn serve(
     printer.print_line(&ready_event(hosted));
 
     let mut version = 0;
+    let mut sampled_at = Instant::now();
     while !shutdown.load(Ordering::Acquire) {
         printer.print_new_events();
+        if sampled_at.elapsed() >= GROUP_SAMPLE_INTERVAL {
+            sampled_at = Instant::now();
+            cluster.sample_groups();
+        }
         version = cluster.wait_for_change(version, POLL_INTERVAL);
     }
     Ok(())

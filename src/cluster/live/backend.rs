@@ -96,6 +96,16 @@ impl Drop for ObserverThread {
 }
 
 impl LiveCluster {
+    /// Samples the offsets of groups while one has members, unless the cluster is watched anyway.
+    /// The verdict on a group needs commits from a longer time than a command can wait.
+    pub fn sample_groups(&self) {
+        let is_watched =
+            self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
+        if !is_watched && self.inner.host.lock_subscriptions().has_members() {
+            self.inner.refresh_snapshots();
+        }
+    }
+
     /// Watches the cluster. All callers share one thread.
     ///
     /// # Errors

@@ -118,6 +118,11 @@ pub fn topics_of_members(group: &GroupSnapshot) -> BTreeSet<&str> {
 pub struct GroupSubscriptions(Arc<BTreeMap<Arc<str>, Arc<Subscription>>>);
 
 impl GroupSubscriptions {
+    /// Whether any group has members.
+    pub fn has_members(&self) -> bool {
+        self.0.values().any(|subscription| subscription.has_members)
+    }
+
     pub(crate) fn get(&self, group: &str) -> Option<&Subscription> {
         self.0.get(group).map(|known| &**known)
     }
