@@ -94,7 +94,7 @@ struct RecentWrites {
     readable_end: i64,
     /// That offset at the start of this second, and of those before it.
     earlier_ends: [i64; OLD_RECORD_S + 1],
-    /// When the high watermark last rose, in milliseconds.
+    /// When the high watermark last rose, if that was after the reader's last commit.
     written_ms: Option<u64>,
     /// The first offset of the transaction at which the group waits, and since when it does.
     blocked: Option<(i64, u64)>,
@@ -273,6 +273,7 @@ impl CommitHistory {
         self.wait.memberless_ms = 0;
         self.wait.has_restarted = false;
         self.wait.has_rebalance_loop = false;
+        self.recent.written_ms = None;
     }
 
     /// Gives its reader the whole time again to get to this partition.
@@ -450,10 +451,14 @@ impl CommitHistory {
     }
 
     /// Whether the group has waited at one open transaction for long, while records arrive.
-    pub(super) fn is_blocked(&self, at_ms: u64) -> bool {
+    pub(super) fn is_blocked(&self, group_interval_ms: Option<u64>, at_ms: u64) -> bool {
         let Some((_, since_ms)) = self.recent.blocked else { return false };
+
+        // The reader of regular, long transactions commits after each one.
+        let is_seen_to_commit = self.commits[0].is_some();
+        let usual_ms = if is_seen_to_commit { self.timeout_ms(group_interval_ms) } else { 0 };
         self.has_committed()
-            && at_ms >= since_ms + LONG_TRANSACTION_MS
+            && at_ms >= since_ms + LONG_TRANSACTION_MS.max(usual_ms)
             && self.has_recent_write(at_ms)
     }
 

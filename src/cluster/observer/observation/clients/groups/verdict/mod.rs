@@ -15,15 +15,15 @@
 //!    20 or the reader's oldest record is younger than 6 s.
 //! 3. A reader is *stuck* if records wait, and it commits nowhere for its timeout: 2.25 commit
 //!    intervals and at least 8 s, 90 s while the interval is unknown, and 8 s once the group has
-//!    lost its members. With writes in the last 30 s its lag also grows, which outlasts its next
-//!    commit. Without members, only the growth counts.
+//!    lost its members. With writes since its last commit and in the last 30 s, its lag also
+//!    grows, which outlasts its next commit. Without members, only the growth counts.
 //! 4. One partition is stuck after three timeouts, while its owner commits elsewhere. Clients work
 //!    off a backlog one partition after the other, so that wait restarts when the owner takes old
 //!    records and its lag falls or grows.
 //! 5. A first commit, or a move back by more than ten offsets, clears the marks and the wait. After
 //!    a second move back within 120 s the group *starts over*, for twice the time between the two.
 //! 6. The lag also grows in a partition in which the group has waited at one open transaction for
-//!    10 s, while records arrive.
+//!    10 s, while records arrive. A reader that has been seen to commit gets its whole timeout.
 //!
 //! The verdict on a consumer that takes about 90 % of what is written comes and goes.
 //!
@@ -105,7 +105,7 @@ pub(super) fn judge(group: GroupSample, partitions: &mut [ReadPartition<'_>]) ->
 
     let lag: i64 = committed(partitions).map(CommitHistory::waiting_records).sum();
     for ReadPartition { history, .. } in partitions.iter_mut() {
-        if lag >= GROWING_LAG_MIN && history.is_blocked(group.at_ms) {
+        if lag >= GROWING_LAG_MIN && history.is_blocked(commit_interval_ms, group.at_ms) {
             history.growth = Some(Growth::Blocked);
         }
     }

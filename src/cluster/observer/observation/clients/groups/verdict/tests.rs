@@ -110,6 +110,11 @@ const HEALTHY: &[(&str, Series)] = &[
         let open_transaction_offset = Some(stable(now));
         vec![PartitionSample { open_transaction_offset, ..at(stable(commit), now * 10 + 1) }]
     }),
+    ("reads transactions of 15 s", |now, commit| {
+        let stable = |second: i64| (second + 10) / 15 * 150;
+        let open_transaction_offset = Some(stable(now));
+        vec![PartitionSample { open_transaction_offset, ..at(stable(commit), now * 10 + 101) }]
+    }),
     ("is reset once", |now, commit| {
         let again = ((commit - ONSET_S) * 30).min(commit * 10);
         vec![at(if commit < ONSET_S { commit * 10 } else { again }, now * 10)]
@@ -149,7 +154,7 @@ const SICK: &[(&str, Seen, i64, Series)] = &[
     ("loses its members", Seen::Grows(Growth::Stuck), 0, |now, commit| {
         vec![PartitionSample { has_member: now <= ONSET_S, ..at(count(commit, 10, 0), now * 10) }]
     }),
-    ("waits at a transaction", Seen::Grows(Growth::Blocked), 0, |now, commit| {
+    ("waits at a transaction", Seen::Grows(Growth::Blocked), 3, |now, commit| {
         let open_transaction_offset = (now > ONSET_S).then_some(ONSET_S * 10);
         vec![PartitionSample { open_transaction_offset, ..at(count(commit, 10, 0), now * 10) }]
     }),
@@ -191,6 +196,14 @@ fn a_sick_group_is_found_and_stays_so() {
             assert_eq!(seen.last(), Some(verdict), "{name}");
         }
     }
+}
+
+#[test]
+fn a_group_that_is_found_at_a_transaction_falls_behind_after_ten_seconds() {
+    let seen = play(|now| {
+        vec![PartitionSample { open_transaction_offset: Some(50), ..at(50, 900 + now * 10) }]
+    });
+    assert_eq!(alarm(&seen), Some(10..LENGTH_S));
 }
 
 #[test]
