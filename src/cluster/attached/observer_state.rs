@@ -489,6 +489,7 @@ impl AttachedObserverState {
             let groups = Some(self.observer.group_names(usize::MAX));
             return AttachedClusterPollScope {
                 partitions,
+                stable_ends: self.observer.partitions_with_risen_lag(groups.iter().flatten()),
                 groups,
                 quorum: true,
                 predicates: self.predicates.clone(),
@@ -546,9 +547,11 @@ impl AttachedObserverState {
             self.observer.partition_ids()
         };
 
+        let polled_groups = groups.iter().flatten().chain(&offscreen_groups);
         AttachedClusterPollScope {
             partitions,
             ends,
+            stable_ends: self.observer.partitions_with_risen_lag(polled_groups),
             groups,
             offscreen_groups,
             predicates: self.predicates.clone(),
@@ -703,6 +706,7 @@ impl AttachedObserverState {
         let scope = AttachedClusterPollScope {
             partitions: Vec::new(),
             ends: Vec::new(),
+            stable_ends: Vec::new(),
             offscreen_groups: Vec::new(),
             detail: request.partition_detail.as_ref().and_then(|request| {
                 let named = kafkarium_command::PartitionArg {

@@ -15,7 +15,8 @@ use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::StreamsGroupDescribeRequest;
 use kafkarium_protocol::requests::{
-    BROKER_RESOURCE, OffsetQuery, TOPIC_RESOURCE, describe_configs_request, list_offsets_request,
+    BROKER_RESOURCE, LATEST_TIMESTAMP, OffsetQuery, TOPIC_RESOURCE, describe_configs_request,
+    list_offsets_request,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,10 +44,25 @@ pub(super) fn build_list_offsets(
     replica: i32,
     timestamp: i64,
 ) -> Request {
-    let queries = partitions.into_iter().flat_map(|(topic, numbers)| {
-        numbers.into_iter().map(move |number| OffsetQuery::new(topic, number, timestamp))
-    });
+    let queries = offset_queries(partitions, timestamp);
     Request::ListOffsets(list_offsets_request(queries).with_replica_id(m::BrokerId(replica)))
+}
+
+/// The ends of these partitions for a consumer with `read_committed`.
+pub(super) fn build_list_last_stable_offsets(partitions: PartitionsByTopic<'_>) -> Request {
+    const READ_COMMITTED: i8 = 1;
+
+    let request = list_offsets_request(offset_queries(partitions, LATEST_TIMESTAMP));
+    Request::ListOffsets(request.with_isolation_level(READ_COMMITTED))
+}
+
+fn offset_queries(
+    partitions: PartitionsByTopic<'_>,
+    timestamp: i64,
+) -> impl Iterator<Item = OffsetQuery<'_>> {
+    partitions.into_iter().flat_map(move |(topic, numbers)| {
+        numbers.into_iter().map(move |number| OffsetQuery::new(topic, number, timestamp))
+    })
 }
 
 /// The sizes of these logs, or of all; with none of them, the disks alone.

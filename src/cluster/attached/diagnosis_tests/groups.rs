@@ -15,7 +15,7 @@ fn shown_after(simulation: &mut ObservedSimulation, seconds: u64) -> [String; 2]
 fn a_consumer_that_works_off_a_backlog_is_no_finding() {
     let mut simulation = cluster_after(
         "topic create old --partitions 3\nproduce old --count 2400 --key k%n
-        consume old --group billing --rate 50/s",
+        consume old --group billing --name worker --rate 50/s",
     );
     for _ in 0..16 {
         assert_eq!(shown_after(&mut simulation, 2), ["", ""]);
@@ -48,7 +48,7 @@ fn a_slow_member_is_named_with_its_rates_and_is_the_bottleneck() {
 #[ignore = "slow"]
 fn a_group_that_keeps_starting_over_is_a_finding() {
     let mut simulation = cluster_after("produce orders --count 2000\nREADER worker --rate 20/s");
-    let again = "consume stop worker\ngroup reset billing orders --to earliest --execute
+    let again = "consume stop worker\nRUN\ngroup reset billing orders --to earliest --execute
         READER worker --rate 20/s";
 
     execute(&mut simulation, again);
@@ -57,7 +57,7 @@ fn a_group_that_keeps_starting_over_is_a_finding() {
     for shown in shown_after(&mut simulation, 6) {
         assert!(shown.starts_with("group_stuck: billing keeps starting over"), "{shown}");
     }
-    assert_eq!(shown_after(&mut simulation, 24), ["", ""]);
+    assert_eq!(shown_after(&mut simulation, 28), ["", ""]);
 }
 
 #[test]
@@ -70,4 +70,26 @@ fn a_rebalance_names_the_member_for_which_it_waits() {
     assert!(hosted.contains("It waits for crashed, which has not joined again."), "{hosted}");
     let [answer, _] = simulation.answers();
     assert!(answer.explanation.contains("waits for crashed"), "{answer:#?}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_attached_console_measures_a_lag_up_to_the_last_stable_offset() {
+    let mut simulation =
+        cluster_after("produce orders --rate 20/s\nREADER worker --read-committed");
+
+    // Each transaction lasts 5 s, and the next one begins before its end.
+    simulation.execute("produce orders --open-transaction writer-0");
+    for turn in 1..=8 {
+        assert_eq!(shown_after(&mut simulation, 3), ["", ""]);
+        simulation.execute(&format!("produce orders --open-transaction writer-{}", turn % 2));
+        assert_eq!(shown_after(&mut simulation, 1), ["", ""]);
+        simulation.execute(&format!("transaction abort writer-{}", 1 - turn % 2));
+    }
+
+    // The last one stays open.
+    for shown in shown_after(&mut simulation, 26) {
+        let lag = shown.lines().find(|line| line.starts_with("group_lag: billing"));
+        assert!(lag.is_some_and(|line| line.contains("writer-0 has been open")), "{shown}");
+    }
 }

@@ -120,6 +120,15 @@ impl ClusterPoller {
                 let led = self.led_partitions_in_scope(broker);
                 build_offsets_poll(broker, led, CONSUMER_REPLICA_ID, LATEST_TIMESTAMP)?
             }
+            PollKind::LastStableOffsets(broker) => {
+                let led = self.partitions_by_topic(self.scope.stable_ends.iter(), |state| {
+                    state.leader == Some(broker)
+                });
+                if led.is_empty() {
+                    return None;
+                }
+                PollRequest::for_broker(broker, requests::build_list_last_stable_offsets(led))
+            }
             PollKind::EndOffsets(broker) => replica_offsets(broker, LATEST_TIMESTAMP)?,
             PollKind::StartOffsets(broker) => replica_offsets(broker, EARLIEST_TIMESTAMP)?,
             PollKind::LogDirs(broker) => {

@@ -98,6 +98,8 @@ pub(super) struct AttachedClusterPollScope {
     pub(super) detail: Option<PartitionId>,
     /// Partitions of which only the end is needed, for the lag of groups.
     pub(super) ends: Vec<PartitionId>,
+    /// Partitions whose last stable offset is needed, because the lag of a group has risen.
+    pub(super) stable_ends: Vec<PartitionId>,
     /// Groups in view, in order; `None`: no groups are.
     pub(super) groups: Option<Vec<Arc<str>>>,
     /// Groups that are not in view, and whose offsets are asked for in turn.
@@ -600,7 +602,7 @@ impl ClusterPoller {
             PollKind::EligibleLeaders if self.eligible_leaders_cursor.is_some() => FAST_POLL_MS,
 
             // Offsets of very many partitions cost it something too.
-            PollKind::HighWatermarks(_) => {
+            PollKind::HighWatermarks(_) | PollKind::LastStableOffsets(_) => {
                 let shown = self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX;
                 view_ms * (shown.max(self.scope.ends.len() as u64 / FULL_POLL_ENDS_MAX) + 1)
             }
@@ -690,6 +692,7 @@ impl ClusterPoller {
             }
             kinds.extend([
                 PollKind::HighWatermarks(broker),
+                PollKind::LastStableOffsets(broker),
                 PollKind::EndOffsets(broker),
                 PollKind::StartOffsets(broker),
                 PollKind::LogDirs(broker),

@@ -25,6 +25,8 @@ pub(super) enum PollKind {
     BootstrapServer(usize),
     Reassignments,
     HighWatermarks(BrokerId),
+    /// For the partitions of groups whose lag has risen.
+    LastStableOffsets(BrokerId),
     EndOffsets(BrokerId),
     /// The one small request to a broker that does not answer, or that gets no other.
     Probe(BrokerId),
@@ -57,6 +59,7 @@ impl PollKind {
             PollKind::BootstrapServer(_) => "bootstrap server",
             PollKind::Probe(_) => "probe",
             PollKind::HighWatermarks(_) => "watermarks",
+            PollKind::LastStableOffsets(_) => "last stable offsets",
             PollKind::EndOffsets(_) => "ends",
             PollKind::StartOffsets(_) => "starts",
             PollKind::Quorum(_) => "quorum",
@@ -101,6 +104,7 @@ impl PollKind {
             PollKind::Metadata
             | PollKind::MetadataInView
             | PollKind::Probe(_)
+            | PollKind::LastStableOffsets(_)
             | PollKind::ConsumerGroups(_)
             | PollKind::ShareGroups(_)
             | PollKind::StreamsGroups(_)
@@ -131,6 +135,7 @@ impl PollKind {
             && !matches!(
                 self,
                 PollKind::Probe(_)
+                    | PollKind::LastStableOffsets(_)
                     | PollKind::BrokerMetadata(_)
                     | PollKind::FencedBrokers
                     | PollKind::BootstrapServer(_)
@@ -192,6 +197,7 @@ impl PollKind {
             | PollKind::BrokerConfigs
             | PollKind::LogDirs(_)
             | PollKind::Quotas
+            | PollKind::LastStableOffsets(_)
             | PollKind::Transactions(_)
             | PollKind::TransactionDetails(_)
             | PollKind::Producers

@@ -190,6 +190,9 @@ impl ClusterPoller {
                     response,
                 );
             }
+            (PollKind::LastStableOffsets(broker), Response::ListOffsets(response)) => {
+                self.remote.on_last_stable_offsets(now_ms, broker, response);
+            }
             (PollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
                 self.remote.record_leader_ends(pending.at_ms, broker, response);
                 self.remote.on_list_offsets(

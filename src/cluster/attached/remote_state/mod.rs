@@ -50,6 +50,8 @@ const NO_LEADER_EPOCH: i32 = -1;
 const REPLICATION_MS: u64 = 300;
 /// An ELR is unknown after this long without a response, in milliseconds: four polls.
 const ELR_AGE_MAX_MS: u64 = 20_000;
+/// A last stable offset is unknown once the high watermark is this much newer, in milliseconds.
+const STABLE_OFFSET_AGE_MAX_MS: u64 = 10_000;
 
 /// A broker as the metadata names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -145,6 +147,9 @@ pub(super) struct PolledClusterState {
     has_follower_responded: bool,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
     leader_ends: BTreeMap<PartitionId, PolledLeaderEnd>,
+    /// The last stable offsets that were below their high watermarks, each with the time of its
+    /// response in milliseconds.
+    open_transaction_offsets: BTreeMap<PartitionId, (i64, u64)>,
     /// When each broker has last returned a high watermark, in milliseconds.
     pub(super) ends_polled_ms: BTreeMap<BrokerId, u64>,
     /// When a broker has last returned the ELR of each partition that has one, in milliseconds.
@@ -408,6 +413,38 @@ impl PolledClusterState {
     pub(super) fn present_high_watermark(&self, id: PartitionId) -> Option<i64> {
         let mark = self.high_watermarks.get(&id)?;
         (mark.leader_epoch == self.image.partition(id)?.leader_epoch).then_some(mark.high_watermark)
+    }
+
+    /// Stores last stable offsets. Only one below an earlier high watermark shows a transaction.
+    pub(super) fn on_last_stable_offsets(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        response: &m::ListOffsetsResponse,
+    ) {
+        self.updated_brokers.insert(broker);
+        for topic in &response.topics {
+            for reported in topic.partitions.iter().filter(|one| one.error_code == 0) {
+                let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index)
+                else {
+                    continue;
+                };
+
+                let end = self.high_watermarks.get(&id).map_or(0, |mark| mark.high_watermark);
+                if (0..end).contains(&reported.offset) {
+                    self.open_transaction_offsets.insert(id, (reported.offset, now_ms));
+                } else {
+                    self.open_transaction_offsets.remove(&id);
+                }
+            }
+        }
+    }
+
+    /// The first offset of a partition's oldest open transaction, if a recent response has it.
+    fn open_transaction_offset(&self, id: PartitionId) -> Option<i64> {
+        let (offset, polled_ms) = *self.open_transaction_offsets.get(&id)?;
+        (self.high_watermark_polled_ms(id)? <= polled_ms + STABLE_OFFSET_AGE_MAX_MS)
+            .then_some(offset)
     }
 
     fn replica_log_mut(&mut self, broker: BrokerId, id: PartitionId) -> &mut PolledReplicaLog {
@@ -760,7 +797,7 @@ impl PolledClusterState {
             log_end,
             persisted_end: log_end,
             high_watermark,
-            last_stable_offset: high_watermark,
+            last_stable_offset: self.open_transaction_offset(id).unwrap_or(high_watermark),
             blocking_producer_id: None,
             transactional_end: None,
             size_bytes: log.size_bytes.unwrap_or(0),
@@ -840,6 +877,7 @@ impl PolledClusterState {
         self.outdated_log_ends.retain(|(id, broker)| is_hosted(*broker, *id));
         self.high_watermarks.retain(|id, _| image.partition(*id).is_some());
         self.leader_ends.retain(|id, _| image.partition(*id).is_some());
+        self.open_transaction_offsets.retain(|id, _| image.partition(*id).is_some());
         self.settings.retain(|name, _| image.topic_ids.contains_key(name));
     }
 }

@@ -251,6 +251,15 @@ impl Observer {
         ClientReader::new(self).partitions_read_by(groups)
     }
 
+    /// The partitions of these groups whose last stable offsets matter, because a lag has risen.
+    pub fn partitions_with_risen_lag<'a>(
+        &self,
+        groups: impl Iterator<Item = &'a Arc<str>>,
+    ) -> Vec<PartitionId> {
+        let risen = groups.filter(|name| self.coordinators.groups().has_lag_risen(name));
+        self.partitions_read_by(&Vec::from_iter(risen.cloned()))
+    }
+
     /// The lag of a group. It is only known if its offsets are recent, and the end of every
     /// partition is known.
     pub fn group_lag(&self, group: &str) -> Measured {
