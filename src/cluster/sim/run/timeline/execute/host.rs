@@ -186,7 +186,10 @@ impl HostQueries for SimTimeline {
     }
 
     fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph {
-        build_pipeline_graph(self.world(), group)
+        let graph = build_pipeline_graph(self.world(), group);
+        let bottleneck = self.observed_bottleneck(group);
+        let bottleneck = bottleneck.filter(|one| graph.application(&one.application).is_some());
+        PipelineGraph { bottleneck, ..graph }
     }
 
     fn partition_detail(
