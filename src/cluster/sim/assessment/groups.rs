@@ -483,7 +483,11 @@ impl Judge<'_> {
                 DiagnosisCause::Rebalances => {
                     let period =
                         self.history.last(REBALANCES_PERIOD_MS + self.tolerances.finding_ms);
-                    was(period, &|_, group| !group.is_stable)
+                    // A rebalance of the consumer protocol can begin and end between two samples.
+                    let generation = self.now().groups.get(name).map(|group| group.generation);
+                    was(period, &|_, group| {
+                        !group.is_stable || Some(group.generation) != generation
+                    })
                 }
                 DiagnosisCause::RecordsDeleted => was(lately, &|truth, group| {
                     let mut positions = group.positions.iter();

@@ -115,6 +115,8 @@ pub(super) struct GroupTruth {
     pub(super) offsets_partition: PartitionName,
     pub(super) members: usize,
     pub(super) is_stable: bool,
+    /// Its generation or group epoch.
+    pub(super) generation: i32,
     /// No broker has had it while the metadata named that broker as its coordinator.
     is_only_on_former_coordinator: bool,
     pub(super) is_share_group: bool,
@@ -787,6 +789,7 @@ impl Truth {
             is_only_on_former_coordinator: false,
             offsets_partition: PartitionName::new(OFFSETS_TOPIC, group.partition),
             members: group.members.len(),
+            generation: group.generation,
             is_share_group,
             is_stable: match &group.consumer {
                 Some(consumer) => consumer.state == ConsumerGroupState::Stable,
