@@ -165,3 +165,27 @@ fn glyphs_are_words_and_no_escape_gets_through() {
     );
     assert_eq!(symbols_to_words("\x1b[31mred\u{7}"), " [31mred ");
 }
+
+#[test]
+fn a_headline_is_printed_if_only_its_subject_changes() {
+    use kafkarium_view::{PartitionName, StuckGroup, StuckReason};
+    let with_stuck = |name: &str, stalled_ms| {
+        let mut view = view(stalled_ms, &[]);
+        view.health.stuck = vec![StuckGroup {
+            name: name.into(),
+            partition: PartitionName::new("orders", 0),
+            partitions: 1,
+            stalled_ms,
+            behind: 50,
+            reason: StuckReason::NoCommit,
+            diagnosis: None,
+        }];
+        view
+    };
+
+    let mut reporter = PlainModeReporter::default();
+    reporter.report_summary(&with_stuck("billing", 9_000));
+    assert_eq!(reporter.report_changes(&with_stuck("billing", 10_000), 0), [""; 0]);
+    let lines = reporter.report_changes(&with_stuck("mailer", 11_000), 0);
+    assert!(matches!(&lines[..], [line] if line.contains("NOTHING: mailer")), "{lines:?}");
+}
