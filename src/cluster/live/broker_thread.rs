@@ -8,7 +8,8 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::clock::{NORMAL_SPEED, TICK_INTERVAL};
+use crate::busy_brokers::REVIEWED_STEP_MIN;
+use crate::clock::NORMAL_SPEED;
 use crate::connection::{ClientConnection, CloseMode};
 use crate::history::{BrokerExitReason, HostHistoryEvent};
 use crate::host::LiveHostState;
@@ -395,8 +396,7 @@ impl BrokerThread {
     /// Reports to the host that the broker has returned to its timers. Returns the real time.
     fn mark_timers_checked(&self) -> Instant {
         let now = Instant::now();
-        // After a shorter step, the next tick comes before the clock would begin to wait.
-        if self.mailbox.mark_timers_checked(now) >= TICK_INTERVAL {
+        if self.mailbox.mark_timers_checked(now) >= REVIEWED_STEP_MIN {
             self.host.review_busy_brokers();
         }
         now

@@ -9,14 +9,20 @@
 //!
 //! Not here: which brokers are busy (`mailbox.rs`), and the clock itself (`clock.rs`).
 
-use crate::clock::TICK_GAP_MAX;
+use crate::clock::{TICK_GAP_MAX, TICK_INTERVAL};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-/// The clock stands still once a broker has not checked its timers for this long.
-const BUSY_THRESHOLD: Duration = Duration::from_millis(100);
+/// The clock stands still once a broker has not checked its timers for this long. It is clearly
+/// below the 100 ms by which the response to a voter's fetch may be late.
+const BUSY_THRESHOLD: Duration = Duration::from_millis(60);
+/// The end of a step of this length needs a review. After a shorter one, the next tick comes before
+/// the clock would begin to wait.
+pub(crate) const REVIEWED_STEP_MIN: Duration = BUSY_THRESHOLD.saturating_sub(TICK_INTERVAL);
+/// A shorter busy period counts for no report.
+const REPORTED_PERIOD_MIN: Duration = Duration::from_millis(100);
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const WAIT_PER_MINUTE_MAX: Duration = Duration::from_secs(15);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -117,7 +123,7 @@ impl BusyBrokerTracker {
             period.length += now - passed.start;
             if busy_since.get(&broker) == Some(&period.since) {
                 self.periods.insert(broker, period);
-            } else if period.length >= BUSY_THRESHOLD {
+            } else if period.length >= REPORTED_PERIOD_MIN {
                 let empty = BusyReport { duration: Duration::ZERO, count: 0, first_end: now };
                 let report = self.unreported.entry(broker).or_insert(empty);
                 report.duration += period.length;
@@ -216,16 +222,16 @@ mod tests {
     }
 
     #[test]
-    fn the_clock_waits_from_a_tenth_of_a_second_into_a_step_until_its_end() {
+    fn the_clock_waits_from_60_ms_into_a_step_until_its_end() {
         let outcome = run(&[(1, 0..100), (1, 100..200), (2, 20_020..21_500), (3, 40_000..40_150)]);
-        assert_eq!(outcome.waits, [20_120..21_500, 40_100..40_150]);
+        assert_eq!(outcome.waits, [60..100, 160..200, 20_080..21_500, 40_060..40_150]);
         assert_eq!(outcome.reports, [(1, 200, 2), (2, 1_480, 1)]);
     }
 
     #[test]
     fn a_broker_that_hangs_is_waited_for_once_and_others_still_are() {
         let outcome = run(&[(1, 0..90_000), (2, 3_000..7_000), (2, 30_000..31_000)]);
-        assert_eq!(outcome.waits, [100..5_100, 30_100..31_000]);
+        assert_eq!(outcome.waits, [60..5_060, 30_060..31_000]);
         assert_eq!(outcome.reports, [(2, 4_000, 1), (2, 1_000, 1), (1, 90_000, 1)]);
     }
 
@@ -254,7 +260,7 @@ mod tests {
         let moments = [0, 50].into_iter().chain((600..900).map(|tick| tick * TICK_MS));
         let steps = [(1, 40..30_010), (2, 70..30_010), (1, 31_000..35_000)];
         let outcome = run_at(moments, &steps);
-        assert_eq!(outcome.waits.last(), Some(&(31_100..35_000)));
+        assert_eq!(outcome.waits.last(), Some(&(31_060..35_000)));
         assert_eq!(outcome.reports, [(1, 4_000, 1)]);
     }
 }
