@@ -72,8 +72,20 @@ impl ObservedQuorumHistory {
         records + terms
     }
 
-    /// Stores the voters. Returns whether they have changed.
-    pub(crate) fn update_voters(&mut self, voters: &[BrokerId]) -> bool {
+    /// Stores the voters that a node has found in its log. Returns whether they are news.
+    ///
+    /// The leader reports each change first. Other nodes repeat it, much later if they are new or
+    /// have been down, so only the first report of all counts from another voter.
+    pub(crate) fn update_voters(&mut self, reporter: BrokerId, voters: &[BrokerId]) -> bool {
+        let is_leader = self
+            .terms
+            .last()
+            .is_some_and(|term| term.leader == reporter && term.until_ms.is_none());
+        let is_first_report = self.voters.is_empty() && voters.contains(&reporter);
+        if !is_leader && !is_first_report {
+            return false;
+        }
+
         let has_changed = self.voters != voters;
         self.voters = voters.to_vec();
         has_changed

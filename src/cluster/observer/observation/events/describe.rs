@@ -430,7 +430,7 @@ impl Observer {
             }
             // Each broker reports it when it reads the record in its log.
             EventKind::VotersChanged { voters } => {
-                if !self.controller.history_mut().update_voters(voters) {
+                if !self.controller.history_mut().update_voters(reporter, voters) {
                     return None;
                 }
                 EventDescription::new(
