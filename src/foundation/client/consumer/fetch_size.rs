@@ -3,8 +3,9 @@
 //! always request 1 MiB per partition and 50 MiB in all.
 //!
 //! Invariants: the size changes only after a response that was as large as allowed, because smaller
-//! ones do not show the speed of the network. Partitions take turns at the start of a request, so
-//! that a partition with many records does not delay the others.
+//! ones do not show the speed of the network. Partitions take turns at the start of a request after
+//! each response that was large or cut short, so that a partition with many records does not delay
+//! the others.
 
 use crate::metadata::TopicPartition;
 
@@ -48,18 +49,24 @@ impl AdaptiveFetchSize {
     }
 
     /// Adapts the limit to a response with its size and duration; `served` is the first partition
-    /// with records in it.
+    /// with records in it. `is_cut_short`: it has left records behind, as a broker does whose disk
+    /// is slow.
     pub(crate) fn on_response(
         &mut self,
         latency_ms: u64,
         bytes: usize,
         served: Option<&TopicPartition>,
+        is_cut_short: bool,
     ) {
-        if bytes < self.limit as usize / 2 {
-            return;
-        }
-        if let Some(TopicPartition { topic, partition }) = served {
+        let is_large = bytes >= self.limit as usize / 2;
+        if let Some(TopicPartition { topic, partition }) = served
+            && (is_large || is_cut_short)
+        {
             self.first_partition = TopicPartition::new(topic, partition + 1);
+        }
+
+        if !is_large {
+            return;
         }
         if latency_ms <= QUICK_MS {
             self.limit = self.limit.saturating_mul(2).min(self.bytes_max);
@@ -83,14 +90,19 @@ mod tests {
         let mut sizer = AdaptiveFetchSize::new(8 << 20);
         let first = TopicPartition::new("t", 0);
         for _ in 0..10 {
-            sizer.on_response(5, sizer.limit() as usize, Some(&first));
+            sizer.on_response(5, sizer.limit() as usize, Some(&first), false);
         }
         assert_eq!(sizer.limit(), 8 << 20, "as much as is allowed");
-        sizer.on_response(1, 100, Some(&first));
+        sizer.on_response(1, 100, Some(&first), true);
         assert_eq!(sizer.limit(), 8 << 20, "a small response does not change the limit");
         // 200 kB a second.
         for _ in 0..10 {
-            sizer.on_response(u64::from(sizer.limit()) / 200, sizer.limit() as usize, Some(&first));
+            sizer.on_response(
+                u64::from(sizer.limit()) / 200,
+                sizer.limit() as usize,
+                Some(&first),
+                false,
+            );
         }
         assert_eq!(sizer.limit(), 256 << 10, "1.3 seconds");
     }
@@ -98,9 +110,17 @@ mod tests {
     #[test]
     fn partitions_rotate_when_one_fills_the_response() {
         let mut sizer = AdaptiveFetchSize::new(1 << 20);
-        sizer.on_response(5, 100, Some(&TopicPartition::new("t", 3)));
+        sizer.on_response(5, 100, Some(&TopicPartition::new("t", 3)), false);
         assert_eq!(sizer.first_partition_to_fetch(), &TopicPartition::new("", 0));
-        sizer.on_response(5, 1 << 20, Some(&TopicPartition::new("t", 3)));
+        sizer.on_response(5, 1 << 20, Some(&TopicPartition::new("t", 3)), false);
         assert_eq!(sizer.first_partition_to_fetch(), &TopicPartition::new("t", 4));
+    }
+
+    #[test]
+    fn partitions_rotate_after_a_small_response_that_has_left_records_behind() {
+        let mut sizer = AdaptiveFetchSize::new(1 << 20);
+        sizer.on_response(5, 100, Some(&TopicPartition::new("t", 3)), true);
+        assert_eq!(sizer.first_partition_to_fetch(), &TopicPartition::new("t", 4));
+        assert_eq!(sizer.limit(), INITIAL_BYTES);
     }
 }

@@ -746,11 +746,19 @@ impl Consumer {
         let size = |part: &FetchReplyPartition| part.records.iter().map(Batch::size).sum::<usize>();
         let mut bytes = 0;
         let mut served = None;
+        let mut is_cut_short = false;
         for (topic, part) in parts.filter(|(_, part)| !part.records.is_empty()) {
             bytes += size(part);
             served.get_or_insert_with(|| TopicPartition::new(&topic.name, part.partition));
+
+            let is_committed = self.options.read_committed;
+            let end = if is_committed { part.last_stable_offset } else { part.high_watermark };
+            is_cut_short |= part.records.last().is_some_and(|last| last.header.next_offset() < end);
         }
-        self.sizer.on_response(latency_ms, bytes, served.as_ref());
+
+        // A simulated read takes no time, so no limit of time cuts it short.
+        is_cut_short &= self.options.environment != ClientEnvironment::Simulated;
+        self.sizer.on_response(latency_ms, bytes, served.as_ref(), is_cut_short);
     }
 
     /// Takes the records or handles the error of each partition whose position is still the
