@@ -13,6 +13,7 @@ use kafkarium_command::{
 };
 use kafkarium_net::wall_ms;
 use kafkarium_view::OwnClient;
+use kafkarium_view::cluster_api::Caller;
 use kafkarium_view::inventory::WorkloadInventory;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
 use kafkarium_workload::commands::{
@@ -160,8 +161,9 @@ impl WorkloadLauncher for &WorkloadTasks {
         true
     }
 
-    fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply {
+    fn consume_until_done(&mut self, consume: &ConsumeOptions, caller: &Caller) -> Reply {
         let read = ConsumeJobOptions::from_command(consume, Entrance::Language, wall_ms())
+            .map(|options| ConsumeJobOptions { replies_to: Some(caller.clone()), ..options })
             .and_then(|options| self.collect_records(options, CollectorLimit::REPLY));
         let jobs::CollectedRecords { records, driver } = match read {
             Ok(read) => read,

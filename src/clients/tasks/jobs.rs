@@ -141,6 +141,10 @@ impl RecordSink for DecodingCollector {
     fn is_full(&self) -> bool {
         self.collector.is_full()
     }
+
+    fn discard(&mut self, is_discarded: &dyn Fn(i32) -> bool) -> u64 {
+        self.collector.discard(is_discarded)
+    }
 }
 
 /// A read that has ended.

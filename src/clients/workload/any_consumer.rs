@@ -210,7 +210,7 @@ impl AnyConsumer {
         match self {
             AnyConsumer::Standalone(consumer) => consumer.is_at_end(),
             AnyConsumer::Group(consumer) => consumer.is_at_end(),
-            AnyConsumer::Share(member) => member.consumer().is_drained(),
+            AnyConsumer::Share(member) => member.is_at_end(),
         }
     }
 

@@ -11,6 +11,7 @@ use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord,
     LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply, quote_word,
 };
+use kafkarium_view::cluster_api::Caller;
 use kafkarium_view::ledger::Ledger;
 use serde_json::{Value, json};
 
@@ -64,8 +65,9 @@ pub trait WorkloadLauncher {
     fn consumer_group(&self, name: &str) -> Option<String>;
     /// Applies an action to a consumer; false if none with the name supports it.
     fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool;
-    /// Reads until the requested number of records, the end or a timeout is reached.
-    fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply;
+    /// Reads until the requested number of records, the end or a timeout is reached, or until the
+    /// caller hangs up.
+    fn consume_until_done(&mut self, consume: &ConsumeOptions, caller: &Caller) -> Reply;
     /// Continues moves that a command has started.
     fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine);
     /// Starts no further moves for [`WorkloadLauncher::start_reassigner`].
@@ -174,7 +176,11 @@ fn produce_records(
 
 /// Executes `consume …`, and the commands for background consumers. The host applies the faults
 /// that they edit.
-pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeCommand) -> Reply {
+pub fn execute_consume(
+    clients: &mut dyn WorkloadLauncher,
+    command: &ConsumeCommand,
+    caller: &Caller,
+) -> Reply {
     let options = match command {
         ConsumeCommand::Records(consume) => Some(consume),
         ConsumeCommand::Join(join) => Some(&join.consume),
@@ -185,7 +191,7 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
     }
 
     match command {
-        ConsumeCommand::Records(consume) => consume_records(clients, consume),
+        ConsumeCommand::Records(consume) => consume_records(clients, consume, caller),
         ConsumeCommand::Join(join) => start_background_consumer(clients, join),
         ConsumeCommand::Stop { name } => {
             let stopped = clients.stop_consumers(name.as_deref());
@@ -210,14 +216,18 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
 }
 
 /// Reads records for a reply, so the read needs an end.
-fn consume_records(clients: &mut dyn WorkloadLauncher, consume: &ConsumeOptions) -> Reply {
+fn consume_records(
+    clients: &mut dyn WorkloadLauncher,
+    consume: &ConsumeOptions,
+    caller: &Caller,
+) -> Reply {
     if consume.follow && consume.max.is_none() && consume.within.is_none() {
         return Reply::failed(
             "--follow needs --max here: only `kafkarium consume` and the console's tail follow \
              without end",
         );
     }
-    clients.consume_until_done(consume)
+    clients.consume_until_done(consume, caller)
 }
 
 fn start_background_consumer(

@@ -77,6 +77,8 @@ pub struct WorkloadShareConsumer {
     consecutive_skips: u64,
     /// It has held a record for longer than its lock.
     has_expired_lock: bool,
+    /// It fetches on while it holds the records that were taken.
+    pub(crate) defers_acknowledgements: bool,
 }
 
 impl WorkloadShareConsumer {
@@ -109,6 +111,7 @@ impl WorkloadShareConsumer {
             wanted_count: None,
             consecutive_skips: 0,
             has_expired_lock: false,
+            defers_acknowledgements: false,
         }
     }
 
@@ -166,6 +169,22 @@ impl WorkloadShareConsumer {
     /// Ends the read of a partition before this offset, unless it has an end.
     pub(crate) fn set_end_offset(&mut self, partition: i32, offset: i64) {
         self.end_offsets.entry(partition).or_insert(offset);
+    }
+
+    /// Whether it holds records that have to be processed before it fetches more.
+    fn has_records(&self) -> bool {
+        let is_deferred = |held: &AcquiredOffsetRange| {
+            let covers_end = |taken: &AcquiredOffsetRange| {
+                taken.partition == held.partition && (taken.first..=taken.last).contains(&held.last)
+            };
+            self.defers_acknowledgements && self.taken.iter().any(covers_end)
+        };
+        !self.consumer.unacknowledged_ranges().iter().all(is_deferred)
+    }
+
+    /// Whether it has processed all records that the leaders have for it.
+    pub(crate) fn is_at_end(&self) -> bool {
+        !self.has_records() && self.consumer.are_leaders_drained()
     }
 
     fn end_offset_of(&self, range: &AcquiredOffsetRange) -> i64 {
@@ -281,7 +300,7 @@ impl WorkloadShareConsumer {
 impl Client for WorkloadShareConsumer {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let held = self.consumer.unacknowledged_ranges();
-        let has_records = !held.is_empty();
+        let has_records = self.has_records();
         if let Some(limit) = &mut self.record_limit {
             self.has_expired_lock |= held.iter().any(|range| now_ms >= range.locked_until_ms);
             self.consumer.set_max_records(limit.update(now_ms, has_records));

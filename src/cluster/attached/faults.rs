@@ -384,7 +384,7 @@ impl AttachedCluster {
     /// Executes `consume …`, and updates the faults of the background consumers.
     pub(super) fn execute_consume(&self, command: &ConsumeCommand) -> Reply {
         let mut clients = &self.inner.workload;
-        let reply = execute_consume(&mut clients, command);
+        let reply = execute_consume(&mut clients, command, &Default::default());
 
         let now = Instant::from_millis(self.inner.now_ms());
         let observed = &mut *self.inner.lock_state();

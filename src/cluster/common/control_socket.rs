@@ -9,7 +9,8 @@
 //! Invariants: the socket always has mode 0600. Only the socket of a dead process is replaced,
 //! never another file. An invalid request gets an error, or its connection is closed. The socket's
 //! file is removed with its [`ControlSocketServer`]. Requests of one connection are executed in
-//! order, those of several connections at the same time.
+//! order, those of several connections at the same time. A client that only ends its input still
+//! gets its replies.
 //!
 //! Not here: the commands ([`ClusterApi`]).
 
@@ -17,7 +18,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_command::{CommandReplyJson, Reply, execute_line};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_view::cluster_api::ClusterApi;
+use kafkarium_view::cluster_api::{Caller, ClusterApi};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -63,7 +64,7 @@ struct ControlSocketResponse {
     error_code: Option<i16>,
 }
 
-fn handle_request(request: &ControlSocketRequest, api: &dyn ClusterApi) -> Reply {
+fn handle_request(request: &ControlSocketRequest, api: &dyn ClusterApi, caller: &Caller) -> Reply {
     if request.facts {
         return api.recent_events().map_or_else(Reply::failed, |events| {
             Reply::success_with_data("", Value::Array(events))
@@ -75,7 +76,7 @@ fn handle_request(request: &ControlSocketRequest, api: &dyn ClusterApi) -> Reply
             Err(reason) => Reply::failed(reason),
         };
     }
-    execute_line(&request.line, |command| api.execute(command))
+    execute_line(&request.line, |command| api.execute_for(command, caller))
 }
 
 /// Listens until it is dropped.
@@ -253,8 +254,11 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
 
 /// Answers the requests of a connection one after the other, until it ends.
 fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> {
-    let mut responses = stream.try_clone()?;
-    let mut requests = BufReader::new(stream);
+    let stream = Arc::new(stream);
+    let watched = Arc::clone(&stream);
+    let caller = Caller::new(move || has_hung_up(&watched));
+
+    let mut requests = BufReader::new(&*stream);
     let mut line = Vec::new();
     loop {
         line.clear();
@@ -265,7 +269,7 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
 
         let is_complete = line.last() == Some(&b'\n');
         let reply = match serde_json::from_slice::<ControlSocketRequest>(&line) {
-            Ok(request) => handle_request(&request, api),
+            Ok(request) => handle_request(&request, api, &caller),
             Err(error) => {
                 Reply::failed_with_exit_code(Reply::USAGE, format!("no request: {error}"))
             }
@@ -273,7 +277,7 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
 
         let reply = CommandReplyJson::from(reply);
         let error_code = reply.error_code.map(ErrorCode::code);
-        write_line(&mut responses, &ControlSocketResponse { reply, error_code })?;
+        write_line(&stream, &ControlSocketResponse { reply, error_code })?;
         if !is_complete {
             // The rest of a request that was too long, or the end.
             return Ok(());
@@ -281,7 +285,13 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
     }
 }
 
-fn write_line(stream: &mut UnixStream, value: &impl Serialize) -> io::Result<()> {
+/// Whether the peer takes no more responses. A read could not distinguish that from the end of its
+/// input, but a write of no bytes fails only then.
+fn has_hung_up(mut stream: &UnixStream) -> bool {
+    stream.write(&[]).is_err_and(|error| error.kind() != io::ErrorKind::Interrupted)
+}
+
+fn write_line(mut stream: &UnixStream, value: &impl Serialize) -> io::Result<()> {
     let mut line = serde_json::to_vec(value)?;
     line.push(b'\n');
     stream.write_all(&line)
@@ -340,7 +350,7 @@ impl ControlSocketClient {
     }
 
     fn send(&mut self, request: &ControlSocketRequest) -> io::Result<CommandReplyJson> {
-        write_line(&mut self.requests, request)?;
+        write_line(&self.requests, request)?;
         let mut response = String::new();
         if self.responses.read_line(&mut response)? == 0 {
             return Err(io::Error::new(
@@ -492,6 +502,15 @@ mod tests {
         let _ = responses.read_to_end(&mut rest);
         let mut client = ControlSocketClient::connect(server.path()).expect("others are served");
         assert!(client.execute("heal").expect("answered").ok);
+    }
+
+    #[test]
+    fn the_end_of_the_input_is_no_hang_up() {
+        let (ours, theirs) = UnixStream::pair().expect("two sockets");
+        theirs.shutdown(Shutdown::Write).expect("shut down");
+        assert!(!has_hung_up(&ours));
+        theirs.shutdown(Shutdown::Read).expect("shut down");
+        assert!(has_hung_up(&ours));
     }
 
     #[test]

@@ -9,11 +9,11 @@ use crate::backend::ObserverThread;
 use crate::events::JsonEventEncoder;
 use crate::handle::LiveCluster;
 use kafkarium_command::predicate::ClusterMetric;
-use kafkarium_command::{Command, DisplayRecord, Reply};
+use kafkarium_command::{Command, ConsumeCommand, DisplayRecord, Reply};
 use kafkarium_net::address::format_host_port;
 use kafkarium_view::assessment::check_readiness;
 use kafkarium_view::cluster_api::{
-    ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage,
+    Caller, ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage,
     ReportItemSelection, TopicLedger,
 };
 use kafkarium_view::inventory::ClusterInventory;
@@ -99,6 +99,14 @@ impl LiveClusterApi {
 impl ClusterApi for LiveClusterApi {
     fn execute(&self, command: Command) -> Reply {
         self.cluster.execute(command)
+    }
+
+    fn execute_for(&self, command: Command, caller: &Caller) -> Reply {
+        let mut cluster = self.cluster.clone();
+        if matches!(command, Command::Wait { .. } | Command::Consume(ConsumeCommand::Records(_))) {
+            cluster.caller = caller.clone();
+        }
+        cluster.execute(command)
     }
 
     fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {

@@ -3,6 +3,7 @@
 use kafkarium_cluster::execute::AwaitedMetadata;
 use kafkarium_faults::UndoStack;
 use kafkarium_view::command_history::CommandHistoryEntry;
+use std::sync::{Arc, Mutex};
 
 /// The most commands that the history keeps.
 const HISTORY_MAX: usize = 10_000;
@@ -15,6 +16,8 @@ pub(crate) struct LiveCommandState {
     history: Vec<CommandHistoryEntry>,
     /// How often `heal` has run.
     pub heal_count: u64,
+    /// Held while a broker is wiped, removed or started.
+    pub lifecycle_lock: Arc<Mutex<()>>,
 }
 
 impl LiveCommandState {

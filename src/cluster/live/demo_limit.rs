@@ -156,7 +156,7 @@ pub(super) struct DemoLimitUpkeep {
 impl DemoLimitUpkeep {
     /// Begins the work that is due. That has its own thread, because it waits for brokers.
     pub(super) fn on_tick(&mut self, supervisor: &Arc<Supervisor>) {
-        let cluster = LiveCluster { inner: Arc::clone(supervisor) };
+        let cluster = LiveCluster { inner: Arc::clone(supervisor), caller: Default::default() };
         let gate = &supervisor.host.demo_limit;
         if gate.has_waiting_requests.swap(false, Ordering::AcqRel) {
             cluster.retry_held_requests();

@@ -35,7 +35,7 @@ use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use kafkarium_view::cluster_api::ClusterReportScope;
+use kafkarium_view::cluster_api::{Caller, ClusterReportScope};
 use kafkarium_view::command_history::CommandHistoryEntry;
 use kafkarium_view::{
     NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate,
@@ -174,7 +174,7 @@ impl LiveCluster {
     }
 
     /// Checks the cluster until `check` is done, for `within` at most, and at least once. Returns
-    /// the last value.
+    /// the last value, also as soon as the caller has hung up.
     fn poll_until<T>(
         &self,
         within: Duration,
@@ -185,7 +185,7 @@ impl LiveCluster {
         loop {
             let Polled { is_done, value } = check(self);
             let left = until.saturating_duration_since(Instant::now());
-            if is_done || left.is_zero() {
+            if is_done || left.is_zero() || self.caller.has_hung_up() {
                 return value;
             }
             version = self.inner.host.history.wait_for_change(version, left.min(POLL_INTERVAL));
@@ -385,6 +385,12 @@ impl HostQueries for LiveCluster {
 }
 
 impl HostLifecycle for LiveCluster {
+    fn with_lifecycle_lock<T>(&mut self, change: impl FnOnce(&mut Self) -> T) -> T {
+        let lock = Arc::clone(&self.inner.lock_commands().lifecycle_lock);
+        let _one_at_a_time = lock.lock().unwrap_or_else(PoisonError::into_inner);
+        change(self)
+    }
+
     fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode) {
         match mode {
             BrokerStopMode::Stop => self.inner.stop_broker(id),
@@ -407,7 +413,8 @@ impl HostLifecycle for LiveCluster {
     }
 
     fn start_broker(&mut self, id: BrokerId) -> Result<(), String> {
-        self.inner.start_stopped_broker(id).map(drop).map_err(|error| error.to_string())
+        let started = self.with_lifecycle_lock(|cluster| cluster.inner.start_stopped_broker(id));
+        started.map(drop).map_err(|error| error.to_string())
     }
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), CommandError> {
@@ -444,6 +451,10 @@ impl HostLifecycle for LiveCluster {
 impl HostClients for LiveCluster {
     fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {
         Box::new(&self.inner.workload)
+    }
+
+    fn caller(&self) -> Caller {
+        self.caller.clone()
     }
 
     fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {

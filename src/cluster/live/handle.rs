@@ -24,6 +24,7 @@ use kafkarium_net::config::SchemaRegistryClientConfig;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_schemas::registry::SchemaRegistry;
+use kafkarium_view::cluster_api::Caller;
 use kafkarium_view::command_history::CommandHistoryEntry;
 use std::collections::BTreeMap;
 use std::io;
@@ -51,6 +52,8 @@ pub struct ClusterNotReadyError {
 #[derive(Clone)]
 pub struct LiveCluster {
     pub(super) inner: Arc<Supervisor>,
+    /// The waits and reads of this handle end when it hangs up.
+    pub(super) caller: Caller,
 }
 
 impl ClusterNotReadyError {
@@ -120,7 +123,7 @@ impl LiveCluster {
         if inner.jwt_validator.is_some() {
             jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
         }
-        let cluster = LiveCluster { inner };
+        let cluster = LiveCluster { inner, caller: Caller::default() };
         for text in cluster.start_warnings() {
             cluster.inner.host.emit(HostHistoryEvent::Warning { text });
         }

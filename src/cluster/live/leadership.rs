@@ -161,7 +161,8 @@ struct PreferredLeaderRestore {
 impl PreferredLeaderRestore {
     fn run(mut self) {
         let started = Instant::now();
-        while let Some(cluster) = self.supervisor.upgrade().map(|inner| LiveCluster { inner })
+        let to_handle = |inner| LiveCluster { inner, caller: Default::default() };
+        while let Some(cluster) = self.supervisor.upgrade().map(to_handle)
             && started.elapsed() < RESTORE_TIMEOUT
             && !cluster.poll_broker_ended(&mut self.last_event)
         {

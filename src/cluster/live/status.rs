@@ -73,6 +73,7 @@ impl SharedBrokerStatus {
         if matches!(phase, BrokerThreadLifecycleState::Ended(_)) {
             // An open store keeps the database locked.
             inner.store = None;
+            inner.is_suspended = false;
         }
         inner.phase = phase;
     }
@@ -90,9 +91,11 @@ impl SharedBrokerStatus {
             && !inner.is_suspended
     }
 
-    /// Marks it as suspended, or not.
+    /// Marks it as suspended, or not. A process that has ended is never suspended.
     pub(crate) fn set_suspended(&self, is_suspended: bool) {
-        self.lock().is_suspended = is_suspended;
+        let mut inner = self.lock();
+        inner.is_suspended =
+            is_suspended && !matches!(inner.phase, BrokerThreadLifecycleState::Ended(_));
     }
 
     /// It is frozen.

@@ -607,7 +607,6 @@ impl Supervisor {
 
         slot.mailbox.send_control(PriorityMailboxMessage::Exit(mode));
         self.join_thread(slot);
-        slot.status.set_suspended(false);
         true
     }
 

@@ -13,7 +13,9 @@ use kafkarium_lessons::{lesson, reseed_incident};
 #[cfg(not(target_family = "wasm"))]
 use kafkarium_sim::backend::SimConsoleBackend;
 use kafkarium_sim::interactive::InteractiveSim;
-use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_view::cluster_api::{
+    Caller, ClusterApi, ClusterReport, ClusterReportScope, EventPage,
+};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
@@ -118,6 +120,10 @@ impl SwitchableClusterApi {
 impl ClusterApi for SwitchableClusterApi {
     fn execute(&self, command: Command) -> Reply {
         self.current().execute(command)
+    }
+
+    fn execute_for(&self, command: Command, caller: &Caller) -> Reply {
+        self.current().execute_for(command, caller)
     }
 
     fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {

@@ -121,6 +121,11 @@ impl GroupConsumer {
         }
     }
 
+    /// Keeps [`GroupConsumer::mark_processed`] from counting the returned records of a partition.
+    pub fn forget_returned(&mut self, partition: &TopicPartition) {
+        self.returned_positions.remove(partition);
+    }
+
     /// The events of its membership since the last call, in order.
     pub fn take_events(&mut self) -> Vec<GroupMemberClientEvent> {
         std::mem::take(&mut self.events)

@@ -22,12 +22,40 @@ use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
 
+/// The program that waits for the reply to a command. The default one never hangs up.
+#[derive(Clone, Default)]
+pub struct Caller(Option<Arc<dyn Fn() -> bool + Send + Sync>>);
+
+impl Caller {
+    /// A caller that can hang up. `has_hung_up` must not block.
+    pub fn new(has_hung_up: impl Fn() -> bool + Send + Sync + 'static) -> Caller {
+        Caller(Some(Arc::new(has_hung_up)))
+    }
+
+    /// Whether the reply can no longer reach it.
+    pub fn has_hung_up(&self) -> bool {
+        self.0.as_ref().is_some_and(|has_hung_up| has_hung_up())
+    }
+}
+
+impl std::fmt::Debug for Caller {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Caller").finish_non_exhaustive()
+    }
+}
+
 /// A cluster as other programs access it: they run commands, read its state and receive events.
 /// Calls come from several threads at once.
 pub trait ClusterApi: Send + Sync {
     /// Executes a command, and blocks until it is done: `kill 2` until the broker is dead,
     /// `start 2` until it answers on its port and is unfenced, `wait` until its time is over.
     fn execute(&self, command: Command) -> Reply;
+
+    /// The same for a caller that can hang up. A live cluster then cancels `consume` and `wait`.
+    /// Every other command completes.
+    fn execute_for(&self, command: Command, _caller: &Caller) -> Reply {
+        self.execute(command)
+    }
 
     /// Whether commands run with rights that other users of the machine lack: a login, a client
     /// certificate or a node command.

@@ -12,7 +12,7 @@ use super::state::HttpApiState;
 use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use kafkarium_command::{CommandReplyJson, execute_line};
-use kafkarium_view::cluster_api::ClusterApi;
+use kafkarium_view::cluster_api::{Caller, ClusterApi};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -98,8 +98,13 @@ pub(super) async fn run_command(
         return Err(HttpError(StatusCode::FORBIDDEN, reason.to_owned()));
     }
 
+    // The server drops this future, and with it `request_lifetime`, when the connection closes.
+    let request_lifetime = Arc::new(());
+    let watched = Arc::downgrade(&request_lifetime);
+    let caller = Caller::new(move || watched.strong_count() == 0);
+
     run_blocking(service, move |api| {
-        CommandReplyJson::from(execute_line(&line, |command| api.execute(command)))
+        CommandReplyJson::from(execute_line(&line, |command| api.execute_for(command, &caller)))
     })
     .await
 }

@@ -2,9 +2,11 @@
 
 mod busy;
 mod clients;
+mod concurrent_commands;
 mod counts;
 pub(crate) mod crash_points;
 mod full_disk;
+mod hang_ups;
 mod large;
 mod shown_logs;
 

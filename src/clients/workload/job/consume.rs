@@ -32,6 +32,7 @@ use kafkarium_command::{
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::records::{self, Record};
+use kafkarium_view::cluster_api::Caller;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
@@ -54,6 +55,9 @@ const GROUP_FETCH_BYTES_MAX: u32 = 1 << 20;
 
 /// How many records a member of a share group gives to a sink that has any room.
 const SHARE_RECORDS_PER_WRITE: usize = 8;
+/// How many records such a member leaves unacknowledged until its reply. With more, a leader may
+/// deliver no others (`group.share.partition.max.record.locks`).
+const SHARE_RECORDS_DEFERRED_MAX: u64 = 99;
 
 /// When a read ends, unless it reaches its largest number of records first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,6 +97,9 @@ pub struct ConsumeJobOptions {
     pub waits_for_rebalance: bool,
     /// Whether a gap makes the job incomplete. If not, it is a warning.
     pub fails_at_gap: bool,
+    /// The caller that gets all records in one reply. A member then commits only at its end, and
+    /// the job ends without a commit if the caller hangs up.
+    pub replies_to: Option<Caller>,
 }
 
 impl ConsumeJobOptions {
@@ -111,6 +118,7 @@ impl ConsumeJobOptions {
             stall_timeout: COMMAND_TIMEOUT,
             waits_for_rebalance: false,
             fails_at_gap: true,
+            replies_to: None,
         }
     }
 
@@ -508,6 +516,11 @@ impl<K: RecordSink> ConsumeJob<K> {
     pub fn deliver_records(&mut self, now: Instant) {
         self.check_at = now.plus_millis(CHECK_INTERVAL_MS);
         if self.outcome.is_none()
+            && self.options.replies_to.as_ref().is_some_and(Caller::has_hung_up)
+        {
+            self.abort(now, JobFailure::Interrupted);
+        }
+        if self.outcome.is_none()
             && let Break(outcome) = self.advance(now)
         {
             self.end(now, outcome);
@@ -543,10 +556,48 @@ impl<K: RecordSink> ConsumeJob<K> {
         self.outcome = Some(failure.unwrap_or(outcome));
         self.check_at = now.plus_millis(1);
 
+        match self.options.replies_to.as_ref().map(Caller::has_hung_up) {
+            Some(true) => self.selected -= self.sink.discard(&|_| true),
+            Some(false) => {
+                self.discard_revoked();
+                self.consumer.mark_processed();
+            }
+            None => {}
+        }
+
         if self.sink_state == SinkState::Flushing {
             self.leave_at = Some(now + LAST_FLUSH_TIMEOUT);
         } else {
             self.consumer.leave(now.as_millis());
+        }
+    }
+
+    /// Whether the records so far are committed only at the end. A member of a share group that
+    /// reads to the end of the log cannot wait: it finishes a partition only while it holds none.
+    fn defers_commit(&self) -> bool {
+        let can_defer = !matches!(self.consumer, AnyConsumer::Share(_))
+            || (self.options.follows() && self.scanned <= SHARE_RECORDS_DEFERRED_MAX);
+        self.options.replies_to.is_some() && can_defer
+    }
+
+    /// Drops the records of revoked partitions from a reply. They are not committed, so the next
+    /// owner reads them again.
+    fn discard_revoked(&mut self) {
+        let AnyConsumer::Group(consumer) = &mut self.consumer else { return };
+        if self.options.replies_to.is_none() {
+            return;
+        }
+
+        for event in consumer.take_events() {
+            if let GroupMemberClientEvent::Revoked(revoked)
+            | GroupMemberClientEvent::Lost(revoked) = event
+            {
+                revoked.iter().for_each(|partition| consumer.forget_returned(partition));
+                let count =
+                    self.sink.discard(&|number| revoked.iter().any(|one| one.partition == number));
+                self.selected -= count;
+                self.scanned -= count;
+            }
         }
     }
 
@@ -600,6 +651,7 @@ impl<K: RecordSink> ConsumeJob<K> {
     /// limit or an error.
     fn advance(&mut self, now: Instant) -> ControlFlow<JobOutcome> {
         self.resolve_numbers();
+        self.discard_revoked();
         let scanned_before = self.scanned;
         self.feed_sink()?;
         self.collect_gaps()?;
@@ -761,10 +813,15 @@ impl<K: RecordSink> ConsumeJob<K> {
         }
 
         let is_flushed = self.sink.flush()?;
-        if is_flushed {
-            self.consumer.mark_processed();
-        } else {
+        let defers_commit = self.defers_commit();
+        if let AnyConsumer::Share(member) = &mut self.consumer {
+            member.defers_acknowledgements = defers_commit;
+        }
+
+        if !is_flushed {
             self.sink_state = SinkState::Flushing;
+        } else if !defers_commit {
+            self.consumer.mark_processed();
         }
         Continue(is_flushed)
     }

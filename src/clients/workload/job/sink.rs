@@ -35,6 +35,11 @@ pub trait RecordSink {
     fn is_full(&self) -> bool {
         false
     }
+
+    /// Drops the records that it keeps of some partitions, and returns their number.
+    fn discard(&mut self, _is_discarded: &dyn Fn(i32) -> bool) -> u64 {
+        0
+    }
 }
 
 /// How much a [`RecordCollector`] holds.
@@ -87,5 +92,10 @@ impl RecordSink for RecordCollector {
 
     fn is_full(&self) -> bool {
         self.bytes > self.limit.bytes || self.records.len() > self.limit.records
+    }
+
+    /// Their bytes still count against the limit.
+    fn discard(&mut self, is_discarded: &dyn Fn(i32) -> bool) -> u64 {
+        self.records.extract_if(.., |record| is_discarded(record.partition)).count() as u64
     }
 }

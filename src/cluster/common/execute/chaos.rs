@@ -11,7 +11,9 @@
 //! (`sim/faults`).
 
 use super::undo::undo_fault;
-use super::{ClusterCommandHost, CommandError, CommandResult, HostQueries, HostTime, execute};
+use super::{
+    ClusterCommandHost, CommandError, CommandResult, HostQueries, HostTime, execute, try_execute,
+};
 use kafkarium_base::prng::Prng;
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_duration_arg;
@@ -177,10 +179,16 @@ pub(super) fn run_chaos(
 /// not handle it.
 fn heal_fault(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), String> {
     let command = parse_line(line).map_err(|error| error.to_string())?;
-    let Command::Undo { fault } = &command else { return execute_line(host, line) };
-    match undo_fault(host, &command, fault) {
-        // A rule that has dropped its message has ended by itself.
-        Ok(_) | Err(CommandError::NotActive(_)) => Ok(()),
+    let result = match &command {
+        Command::Undo { fault } => undo_fault(host, &command, fault),
+        _ => try_execute(host, &command),
+    };
+
+    match result {
+        Ok(Reply::Done { .. }) => Ok(()),
+        Ok(Reply::Failed { reason, .. }) => Err(reason),
+        // Another command has ended the fault, or a rule has dropped its message and ended.
+        Err(CommandError::NotActive(_) | CommandError::WrongProcessState(_)) => Ok(()),
         Err(error) => Err(error.to_string()),
     }
 }

@@ -17,6 +17,9 @@ pub enum CommandError {
     UnknownBroker(BrokerId),
     #[error("broker {0} is suspended: resume it first")]
     Suspended(BrokerId),
+    /// A broker runs already, does not run, or is not suspended.
+    #[error("{0}")]
+    WrongProcessState(String),
     #[error("broker {broker} runs and is still fenced after {} s", after.as_secs())]
     StillFenced { broker: BrokerId, after: Duration },
     #[error("broker {broker} crashed: {message}")]

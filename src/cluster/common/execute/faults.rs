@@ -1,7 +1,7 @@
 //! Commands that inject and remove faults. Each edits the host's
 //! [`FaultSet`](kafkarium_faults::FaultSet), lets the host apply the result, and reports an event.
 
-use super::start::start_brokers;
+use super::start::start_ended_brokers;
 use super::{
     ClusterCommandHost, CommandError, CommandResult, HostClients, HostFaults, brokers_json,
     check_brokers_exist, format_done_on, resolve_partition,
@@ -336,9 +336,7 @@ pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult 
         broker: None,
     });
 
-    if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {
-        start_brokers(host, &down)?;
-    }
+    start_ended_brokers(host)?;
 
     for edit in login_edits {
         execute_edits(host, &Command::Heal, &[edit])?;

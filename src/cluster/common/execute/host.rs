@@ -15,7 +15,7 @@ use kafkarium_engine::io::LogReader;
 use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use kafkarium_view::cluster_api::ClusterReportScope;
+use kafkarium_view::cluster_api::{Caller, ClusterReportScope};
 use kafkarium_view::{
     PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate, TopicTailRequest,
 };
@@ -166,6 +166,13 @@ pub trait HostQueries: HostNodes {
 
 /// Starts and ends the processes of brokers, and adds and removes brokers.
 pub trait HostLifecycle: HostNodes {
+    /// Checks and changes brokers in one step: no other such step and no start of a broker runs
+    /// meanwhile. `change` must not start a broker, nor wait for a shutdown, a controller, an ISR
+    /// or unfencing. A host that runs one command at a time needs no lock.
+    fn with_lifecycle_lock<T>(&mut self, change: impl FnOnce(&mut Self) -> T) -> T {
+        change(self)
+    }
+
     /// Ends a broker's process; returns when it has ended.
     fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode);
 
@@ -215,6 +222,11 @@ pub trait HostLifecycle: HostNodes {
 pub trait HostClients: HostNodes {
     /// The clients that commands start.
     fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_>;
+
+    /// The program that waits for the present command.
+    fn caller(&self) -> Caller {
+        Caller::default()
+    }
 
     /// A client for requests to the brokers.
     ///

@@ -28,17 +28,30 @@ pub(super) fn execute_lifecycle(
     selector: &BrokerSelector,
 ) -> CommandResult {
     let ids = host.resolve_brokers(selector)?;
+    if matches!(command, Command::Wipe { .. }) {
+        // Each of two wipes may leave a majority of the voters, where both together do not.
+        host.with_lifecycle_lock(|host| change_processes(host, command, &ids))
+    } else {
+        change_processes(host, command, &ids)
+    }
+}
+
+fn change_processes(
+    host: &mut impl ClusterCommandHost,
+    command: &Command,
+    ids: &[BrokerId],
+) -> CommandResult {
     // All brokers are checked first, so that a refused command changes none.
-    for id in &ids {
+    for id in ids {
         check_process_state(host, command, *id)?;
     }
     if matches!(command, Command::Wipe { .. }) {
-        check_quorum_survives(host, &ids)?;
+        check_quorum_survives(host, ids)?;
     }
 
     let state = match command {
-        Command::Start { .. } => return start_brokers(host, &ids),
-        Command::Restart { .. } => return super::restart::execute_restart(host, &ids),
+        Command::Start { .. } => return start_brokers(host, ids),
+        Command::Restart { .. } => return super::restart::execute_restart(host, ids),
         Command::Stop { .. } => "stopped",
         Command::Kill { .. } => "dead",
         Command::Powerloss { .. } => "without power",
@@ -47,7 +60,7 @@ pub(super) fn execute_lifecycle(
         _ => "down, with an empty disk",
     };
 
-    for id in &ids {
+    for id in ids {
         match command {
             Command::Kill { .. } => host.stop_broker(*id, BrokerStopMode::Kill),
             Command::Powerloss { lose_unsynced, .. } => {
@@ -67,8 +80,8 @@ pub(super) fn execute_lifecycle(
         }
     }
     Ok(Reply::success_with_data(
-        format!("{} {state}.", format_nodes_are(host, &ids)),
-        brokers_json(&ids),
+        format!("{} {state}.", format_nodes_are(host, ids)),
+        brokers_json(ids),
     ))
 }
 
@@ -92,7 +105,7 @@ fn check_process_state(
     if is_allowed {
         Ok(())
     } else {
-        Err(CommandError::Failed(format!("{} {reason}", format_nodes(host, &[id]))))
+        Err(CommandError::WrongProcessState(format!("{} {reason}", format_nodes(host, &[id]))))
     }
 }
 
@@ -245,6 +258,29 @@ fn remove_broker(
     }
 
     host.stop_broker(id, BrokerStopMode::Stop);
+    unregister_broker(host, id, false)?;
+
+    // The next broker that is added gets the same id.
+    remove_faults(host, |fault| fault.brokers().contains(&id))?;
+    let was_started = host.with_lifecycle_lock(|host| {
+        let state = host.process_state(id);
+        let was_started = state.is_some_and(|state| state != BrokerProcessRunState::Ended);
+        if was_started {
+            host.stop_broker(id, BrokerStopMode::Kill);
+        }
+        host.remove_broker(id).map(|()| was_started)
+    })?;
+
+    // Another command has started it meanwhile, so it may have registered again.
+    if was_started { unregister_broker(host, id, true) } else { Ok(()) }
+}
+
+/// Removes a broker from the metadata. With `is_repeat`, it need not be registered.
+fn unregister_broker(
+    host: &mut impl HostClients,
+    id: BrokerId,
+    is_repeat: bool,
+) -> Result<(), CommandError> {
     let request =
         UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
     let mut transport = host.new_transport()?;
@@ -253,14 +289,11 @@ fn remove_broker(
             .map_err(|error| CommandError::Failed(error.into_message(&*transport)))?;
     drop(transport);
 
+    let may_be_gone = is_repeat || may_have_changed;
     let is_done =
-        |code| code == 0 || (may_have_changed && code == ErrorCode::BrokerIdNotRegistered.code());
+        |code| code == 0 || (may_be_gone && code == ErrorCode::BrokerIdNotRegistered.code());
     match result {
-        Response::UnregisterBroker(response) if is_done(response.error_code) => {
-            // The next broker that is added gets the same id.
-            remove_faults(host, |fault| fault.brokers().contains(&id))?;
-            Ok(host.remove_broker(id)?)
-        }
+        Response::UnregisterBroker(response) if is_done(response.error_code) => Ok(()),
         Response::UnregisterBroker(response) => {
             let message = response.error_message.map(|text| text.to_string()).unwrap_or_default();
             Err(CommandError::Failed(format!(

@@ -119,7 +119,8 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         }
         Command::Consume(command) => {
             reject_consumer_in_share_group(host, command)?;
-            let reply = commands::execute_consume(&mut *host.workload_clients(), command);
+            let caller = host.caller();
+            let reply = commands::execute_consume(&mut *host.workload_clients(), command, &caller);
             faults::remove_faults_of_ended_consumers(host).map(|()| reply)
         }
 

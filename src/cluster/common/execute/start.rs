@@ -22,6 +22,27 @@ pub(super) fn start_brokers(
     Ok(Reply::success_with_data(format!("{} up.", format_nodes_are(host, ids)), brokers_json(ids)))
 }
 
+/// Starts all nodes whose process has ended, and waits until they serve or have been removed.
+pub(super) fn start_ended_brokers(
+    host: &mut (impl HostLifecycle + HostQueries),
+) -> Result<(), CommandError> {
+    let mut ended = host.node_ids();
+    ended.retain(|id| host.process_state(*id) == Some(BrokerProcessRunState::Ended));
+    for id in &ended {
+        host.start_broker(*id)?;
+    }
+
+    for id in ended {
+        // `broker remove` kills and removes a broker in one step.
+        if let Err(error) = wait_until_up(host, id)
+            && host.with_lifecycle_lock(|host| host.process_state(id).is_some())
+        {
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
 /// Waits until a broker that has started serves clients. The error has what is known about the
 /// reason.
 pub(super) fn wait_until_up(

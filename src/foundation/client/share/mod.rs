@@ -359,12 +359,16 @@ impl ShareConsumer {
         self.finished.insert((surplus.topic_id, surplus.partition.partition));
     }
 
-    /// Whether it holds no records, and several responses of the leader of each unfinished
-    /// partition were empty.
+    /// Whether it holds no records, and the leaders have no more.
     pub fn is_drained(&self) -> bool {
+        self.unacknowledged.is_empty() && self.are_leaders_drained()
+    }
+
+    /// Whether several responses of the leader of each unfinished partition were empty.
+    pub fn are_leaders_drained(&self) -> bool {
         let is_drained =
             |session: &ShareConsumerSession| session.empty_responses >= EMPTY_RESPONSES_MAX;
-        if !self.unacknowledged.is_empty() || !self.sessions.values().all(is_drained) {
+        if !self.sessions.values().all(is_drained) {
             return false;
         }
         if self.sessions.is_empty() {

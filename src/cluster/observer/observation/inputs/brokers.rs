@@ -49,6 +49,15 @@ impl Observer {
         let at_ms = self.timeline.now_ms();
         let events = self.timeline.events_mut();
         let event = events.allocate_host_event_id();
+
+        // A `suspend` can reach a hosted process while it ends.
+        let is_too_late = state == BrokerState::Suspended
+            && !self.host.is_attached()
+            && self.brokers.get(id).is_some_and(|broker| broker.host_state.is_dead());
+        if is_too_late {
+            return event;
+        }
+
         let Some(broker) = self.brokers.get(id).filter(|broker| {
             broker.host_state != state
                 || broker.state_event.is_none()

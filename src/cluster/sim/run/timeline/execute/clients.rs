@@ -17,6 +17,7 @@ use kafkarium_command::{
     LoadControlAction, ProduceRecordsCommandArgs, Reply,
 };
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::cluster_api::Caller;
 use kafkarium_view::inventory::{ClusterInventory, WorkloadInventory};
 use kafkarium_view::ledger::WorkloadId;
 use kafkarium_workload::any_consumer::AnyConsumer;
@@ -205,7 +206,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         true
     }
 
-    fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply {
+    fn consume_until_done(&mut self, consume: &ConsumeOptions, _: &Caller) -> Reply {
         let now = self.0.now();
         let current_broker = super::find_current_broker(self.0, &consume.topic);
         let world = &mut self.0.run_mut().world;
