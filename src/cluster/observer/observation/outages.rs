@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A shorter outage gets no line, in milliseconds.
-const REPORTED_FROM_MS: u64 = 100;
+pub(crate) const REPORTED_FROM_MS: u64 = 100;
 /// How long the line of an outage waits for the other partitions with its cause, in milliseconds.
 const SHARED_LINE_WAIT_MS: u64 = 2_000;
 /// The most faults that are kept as the causes of one outage.

@@ -1,7 +1,7 @@
 //! Adds to an explanation for how long a fault has stopped the writes with `acks=all`.
 
 use super::super::event_ring::ClusterEvent;
-use super::super::outages::WriteOutage;
+use super::super::outages::{REPORTED_FROM_MS, WriteOutage};
 use super::super::partition::ObservedPartition;
 use super::{Explainer, RECENT_MS};
 use kafkarium_base::format::format_duration_compact;
@@ -71,7 +71,12 @@ impl Explainer<'_> {
 
     fn ongoing_outage_step(&self, outages: &[&WriteOutage]) -> Option<CausalExplanationStep> {
         let longest = outages.iter().min_by_key(|outage| outage.since_ms)?;
-        let duration = format_duration_compact(self.time.at_ms.saturating_sub(longest.since_ms));
+        let duration_ms = self.time.at_ms.saturating_sub(longest.since_ms);
+        if duration_ms < REPORTED_FROM_MS {
+            return None;
+        }
+
+        let duration = format_duration_compact(duration_ms);
         let text = match outages.len() {
             1 => format!("{} has accepted no writes with acks=all for {duration}.", longest.name),
             count => format!(

@@ -9,7 +9,7 @@ use super::super::partition::{ObservedPartition, liveness_of};
 use super::super::partitions::write_obstacle::{WriteObstacle, is_down};
 use kafkarium_engine::observe::{CausalEventId, ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::PartitionSeverity;
+use kafkarium_view::{BrokerState, PartitionSeverity};
 
 /// A fault behind an outage.
 #[derive(Debug, Clone, Copy)]
@@ -61,13 +61,9 @@ impl Observer {
             Some(known) => known.clone(),
             None => {
                 let since_ms = match (obstacle, newest_fault) {
-                    (WriteObstacle::BrokerDown, Some(_)) => at_ms,
-                    (WriteObstacle::Metadata, _) if had_working_isr => at_ms,
-                    (WriteObstacle::Metadata | WriteObstacle::BrokerStarting, Some(_))
-                        if !had_working_isr =>
-                    {
-                        at_ms
-                    }
+                    (WriteObstacle::BrokerDown, _) if self.has_handed_over(partition) => return,
+                    (WriteObstacle::BrokerDown | WriteObstacle::Metadata, Some(_)) => at_ms,
+                    (WriteObstacle::Metadata, None) if had_working_isr => at_ms,
                     (WriteObstacle::Cut(..), _) => {
                         let cut_ms = newest_fault.map_or(0, |fault| fault.at_ms);
                         // The time in which the leader was suspended is an outage of its own.
@@ -118,6 +114,20 @@ impl Observer {
                 if outage.is_by_metadata { outage.since_ms } else { self.timeline.now_ms() };
             self.outages.end(id, at_ms, self.timeline.events_mut());
         }
+    }
+
+    /// Whether only outdated metadata lists brokers that are down in the ISR. A controlled shutdown
+    /// ends after its broker has left, which the events show before the next snapshot does.
+    fn has_handed_over(&self, partition: &ObservedPartition) -> bool {
+        let isr = &partition.last_event_isr;
+        let is_harmless = |id: &BrokerId| {
+            let outage = self.brokers.get(*id).and_then(|broker| broker.outage.as_ref());
+            let has_stopped = outage.is_some_and(|outage| outage.state == BrokerState::Stopped);
+            !is_down(liveness_of(self.brokers.liveness(), *id))
+                || (has_stopped && !isr.contains(id))
+        };
+        isr.len() >= (partition.min_isr as usize).max(1)
+            && partition.state.isr.iter().all(is_harmless)
     }
 
     /// The injected faults and the crashes that cause an obstacle.

@@ -20,7 +20,26 @@ fn an_outage_is_explained_from_the_kill_to_the_new_leaders_and_isrs() {
         "the detection is missing: {steps:?}"
     );
     assert_eq!(steps[3..5], ["2 partitions have new leaders.", "ISR of 6 partitions shrank."]);
-    assert!(steps[5].contains("so none is lost") && steps.len() == 6, "{steps:?}");
+    assert_eq!(steps[5], "6 partitions accepted no writes with acks=all for up to 600 ms.");
+    assert!(steps[6].contains("so none is lost") && steps.len() == 7, "{steps:?}");
+}
+
+/// A live cluster without a console takes few snapshots, so its metadata can miss a whole restart.
+#[test]
+fn a_controlled_shutdown_is_no_outage_before_the_metadata_shows_it() {
+    let mut host = FakeHost::new(1);
+    host.observer.set_broker_state(broker_id(2), BrokerState::Stopping, None);
+    let isr = vec![broker_id(1), broker_id(3)];
+    let left =
+        observe::EventKind::IsrChanged { partition: orders(0), isr, elr: Vec::new(), shrunk: true };
+    host.event(broker_id(1), None, left);
+
+    host.observer.set_broker_state(broker_id(2), BrokerState::Stopped, None);
+    host.observer.set_broker_state(broker_id(2), BrokerState::Starting, None);
+    assert!(!host.observer.has_open_outage());
+
+    host.observer.set_broker_state(broker_id(3), BrokerState::Killed, None);
+    assert!(host.observer.has_open_outage());
 }
 
 /// The event of a fencing arrives before the metadata with it.

@@ -454,9 +454,10 @@ fn a_death_is_the_cause_of_the_new_leaders() {
         explanation[2].contains("no heartbeat from broker 2 in time (0.6 s here, 9 s in Kafka)"),
         "{explanation:?}"
     );
-    assert_eq!(explanation.len(), 5);
+    assert_eq!(explanation.len(), 6);
+    assert_eq!(explanation[4], "orders-1 accepted no writes with acks=all for 600 ms.");
     assert_eq!(
-        explanation[4],
+        explanation[5],
         "2 joins the ISR when it is started and has fetched what it missed."
     );
     assert_eq!(host.explain(ExplanationSubject::Headline)[0], "Why is broker 2 down?");
