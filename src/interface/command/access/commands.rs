@@ -126,9 +126,12 @@ pub struct QuotaTarget {
 }
 
 /// Parses the name of an entity. `*` becomes the empty name of the default entity.
-#[expect(clippy::unnecessary_wraps, reason = "clap wants a result")]
 fn parse_entity_name(text: &str) -> Result<String, String> {
-    Ok(if text == WILDCARD { String::new() } else { text.to_owned() })
+    match text {
+        "" => Err(format!("the name is empty; '{WILDCARD}' sets the default for everybody")),
+        WILDCARD => Ok(String::new()),
+        name => Ok(name.to_owned()),
+    }
 }
 
 /// Parses `KEY=VALUE` for a quota.
