@@ -167,13 +167,8 @@ fn await_reassignment(
             reported = Some(progress);
             output::print_notice(&progress.to_string());
         }
-        if let [first, ..] = reassigner.still_throttled_brokers() {
-            output::print_notice(&format!(
-                "broker {first} is down and keeps its throttle: `reassign cancel` removes it later"
-            ));
-        }
-        if reassigner.has_removed_stale_throttles() {
-            output::print_notice("an earlier move had left its throttles: they are removed");
+        if let Some(notice) = reassigner.throttle_notice() {
+            output::print_notice(&notice);
         }
 
         match &reassigner.outcome {
@@ -182,13 +177,7 @@ fn await_reassignment(
                 return Err(CliError::failed("the moves were cancelled"));
             }
             Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::failed(reason)),
-            None if reassigner.has_other_moves() => {
-                output::print_notice(
-                    "other partitions are still moving: `reassign cancel` removes throttles once they \
-                     have ended",
-                );
-                return Ok(());
-            }
+            None if reassigner.awaits_other_moves() => return Ok(()),
             None => {}
         }
         // Cancelled moves usually leave nothing to clean up, so the first poll does not wait.

@@ -33,7 +33,7 @@ impl ReplyPrinter {
             }
             _ if !reply.ok => {
                 match self.format {
-                    OutputFormat::Json if reply.data.is_array() => output::print_json(&reply.data)?,
+                    OutputFormat::Json if !reply.data.is_null() => output::print_json(&reply.data)?,
                     _ => output::print_text(&reply.partial_text)?,
                 }
                 let line_break = if reply.hint.is_empty() { "" } else { "\n" };

@@ -284,16 +284,10 @@ fn run_other_command(command: &Command, transport: &mut dyn Transport) -> Option
             ));
         }
         Command::Elect(ElectCommand::Preferred { partitions }) => {
-            with_retries(transport, |transport| {
-                partitions::elect_leaders(partitions, partitions::PREFERRED, transport)
-            })
-            .map(Reply::from)
+            Ok(partitions::elect(partitions, partitions::PREFERRED, transport))
         }
         Command::Elect(ElectCommand::Unclean { partitions }) => {
-            with_retries(transport, |transport| {
-                partitions::elect_leaders(partitions, partitions::UNCLEAN, transport)
-            })
-            .map(Reply::from)
+            Ok(partitions::elect(partitions, partitions::UNCLEAN, transport))
         }
 
         Command::Broker(BrokerCommand::Describe { id }) => {

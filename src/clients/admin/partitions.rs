@@ -1,32 +1,35 @@
 //! Reassignments and elections.
 //!
-//! Invariant: the first error is returned with the name of its partition. Completed changes of
-//! other partitions stay.
+//! Invariant: an error has the name of its partition. Completed changes of other partitions stay,
+//! and are reported.
 //!
 //! Not here: the placement of replicas and its output (`reassignment`).
 
 use super::{
     AdminError, TIMEOUT_MS, Transport, check_change_error, check_error, format_counted_noun,
-    send_change, send_request, to_wire_broker_id, with_retries,
+    from_wire_broker_ids, send_change, send_request, to_wire_broker_id, unpack_response,
+    with_retries,
 };
 use kafka_protocol::messages::MetadataRequest;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
-use kafka_protocol::messages::list_partition_reassignments_response::OngoingTopicReassignment;
 use kafka_protocol::messages::{
-    AlterPartitionReassignmentsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
+    AlterPartitionReassignmentsRequest, ElectLeadersRequest, ElectLeadersResponse,
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
 };
 use kafkarium_base::format::format_internal_note;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
+use kafkarium_command::placement::format_partition_names;
 use kafkarium_command::{PartitionArg, Reply};
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Kafka's `ElectionType`.
@@ -142,19 +145,75 @@ pub(super) fn start_or_cancel_moves(
     Ok(RequestedMoves { accepted, rejected, to: to.cloned() })
 }
 
+/// A move in progress.
+#[derive(Debug)]
+pub(super) struct RunningMove {
+    /// The old and the new replicas.
+    pub(super) replicas: Vec<BrokerId>,
+    pub(super) adding: Vec<BrokerId>,
+    pub(super) removing: Vec<BrokerId>,
+}
+
+impl RunningMove {
+    /// The replicas at its end.
+    pub(super) fn target(&self) -> Vec<BrokerId> {
+        self.replicas.iter().filter(|broker| !self.removing.contains(broker)).copied().collect()
+    }
+}
+
+/// The moves in progress, by their partitions.
+pub(super) type RunningMoves = BTreeMap<PartitionArg, RunningMove>;
+
 /// The moves in progress.
-pub(super) fn list_reassignments(
+pub(super) fn fetch_running_moves(
     transport: &mut dyn Transport,
-) -> Result<Vec<OngoingTopicReassignment>, AdminError> {
+) -> Result<RunningMoves, AdminError> {
+    list_moves(transport, |transport, to, request| {
+        send_request!(transport, to, ListPartitionReassignments, request)
+    })
+}
+
+/// The same for a command that can do without them: none if the first attempt fails.
+pub(super) fn fetch_running_moves_best_effort(transport: &mut dyn Transport) -> RunningMoves {
+    let moves = list_moves(transport, |transport, to, request| {
+        let result = transport.send_best_effort(to, Request::ListPartitionReassignments(request));
+        let result = result.map_err(|error| AdminError::new(error.message));
+        unpack_response!(ListPartitionReassignments, result)
+    });
+    moves.unwrap_or_default()
+}
+
+fn list_moves(
+    transport: &mut dyn Transport,
+    send: impl Fn(
+        &mut dyn Transport,
+        DestinationBroker,
+        ListPartitionReassignmentsRequest,
+    ) -> Result<ListPartitionReassignmentsResponse, AdminError>,
+) -> Result<RunningMoves, AdminError> {
     let request =
         ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
     let response = send_to_controller(
         transport,
-        |transport, to| send_request!(transport, to, ListPartitionReassignments, request.clone()),
+        |transport, to| send(transport, to, request.clone()),
         |response| response.error_code,
     )?;
     check_error("reassign list", response.error_code, response.error_message.as_ref())?;
-    Ok(response.topics)
+
+    let mut moves = RunningMoves::new();
+    for topic in &response.topics {
+        for part in &topic.partitions {
+            let partition =
+                PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
+            let running = RunningMove {
+                replicas: from_wire_broker_ids(&part.replicas),
+                adding: from_wire_broker_ids(&part.adding_replicas),
+                removing: from_wire_broker_ids(&part.removing_replicas),
+            };
+            moves.insert(partition, running);
+        }
+    }
+    Ok(moves)
 }
 
 /// Sends a request that only the controller handles. With KRaft any broker forwards it, and with
@@ -180,62 +239,92 @@ fn send_to_controller<T>(
     send(transport, DestinationBroker::Broker(super::from_wire_broker_id(controller)))
 }
 
-/// The partitions that move.
-pub(super) fn fetch_moving_partitions(
-    transport: &mut dyn Transport,
-) -> Result<BTreeSet<PartitionArg>, AdminError> {
-    let topics = list_reassignments(transport)?.into_iter();
-    let named = topics.flat_map(|topic| {
-        let name = topic.name.0.to_string();
-        let partition = move |number| PartitionArg { topic: name.clone(), partition: number };
-        topic.partitions.into_iter().map(move |part| partition(part.partition_index))
-    });
-    Ok(named.collect())
+/// Runs `elect`; no partitions means all. A failure says which leaders have changed in spite of it.
+pub(super) fn elect(partitions: &[PartitionArg], kind: i8, transport: &mut dyn Transport) -> Reply {
+    let mut election = Election::default();
+    match with_retries(transport, |transport| election.run(partitions, kind, transport)) {
+        Ok(()) => election.into_reply(),
+        Err(error) => election.add_to_failure(error.into_reply(transport)),
+    }
 }
 
-/// Elects leaders; no partitions means all.
-///
-/// For the controller, a broker that has just failed still leads until its session expires. An
-/// unclean election waits for that.
-pub(super) fn elect_leaders(
-    partitions: &[PartitionArg],
-    kind: i8,
-    transport: &mut dyn Transport,
-) -> Result<Election, AdminError> {
-    let mut elected = Vec::new();
-    let unchanged = loop {
-        // This comes first: if the fencing came between the election and this check, neither would
-        // notice it.
-        let waiting =
-            if kind == UNCLEAN { find_silent_leaders(partitions, transport)? } else { Vec::new() };
-        let elected_before = elected.len();
-        let unchanged = request_elections(partitions, kind, &mut elected, transport)?;
-
-        let Some((name, leader)) = waiting.into_iter().find(|(name, _)| !elected.contains(name))
-        else {
-            break unchanged.saturating_sub(elected_before);
-        };
-        if !transport.wait_before_retry(FENCING_POLL_INTERVAL) {
-            return Err(AdminError::new(format!(
-                "{name}: its leader {leader} does not answer, but the controller has not fenced \
-                 it, so it elects no other"
-            )));
-        }
-    };
-
-    Ok(Election { elected, unchanged })
+/// Asks once for the election of preferred leaders, where the caller can do without them.
+pub(super) fn try_elect_preferred(partitions: &[PartitionArg], transport: &mut dyn Transport) {
+    if !partitions.is_empty() {
+        let _ = Election::default().run(partitions, PREFERRED, transport);
+    }
 }
 
-/// The result of `elect`.
-pub(super) struct Election {
+/// What the requests of `elect` have done so far.
+#[derive(Default)]
+struct Election {
     /// The names of the partitions with a new leader.
     elected: Vec<String>,
+    /// The names of those that the last request has refused.
+    refused: Vec<String>,
     /// The number of the others.
     unchanged: usize,
 }
 
-impl From<Election> for Reply {
-    fn from(Election { elected, unchanged }: Election) -> Reply {
+impl Election {
+    /// Elects leaders.
+    ///
+    /// For the controller, a broker that has just failed still leads until its session expires. An
+    /// unclean election waits for that.
+    fn run(
+        &mut self,
+        partitions: &[PartitionArg],
+        kind: i8,
+        transport: &mut dyn Transport,
+    ) -> Result<(), AdminError> {
+        loop {
+            // This comes first: if the fencing came between the election and this check, neither
+            // would notice it.
+            let waiting = match kind {
+                UNCLEAN => find_silent_leaders(partitions, transport)?,
+                _ => Vec::new(),
+            };
+            self.record(&request_elections(partitions, kind, transport)?)?;
+
+            let is_waiting = |(name, _): &(String, BrokerId)| !self.elected.contains(name);
+            let Some((name, leader)) = waiting.into_iter().find(is_waiting) else { return Ok(()) };
+            if !transport.wait_before_retry(FENCING_POLL_INTERVAL) {
+                return Err(AdminError::new(format!(
+                    "{name}: its leader {leader} does not answer, but the controller has not fenced \
+                     it, so it elects no other"
+                )));
+            }
+        }
+    }
+
+    /// Adds the results of a request, and returns the error of the first partition that it refuses.
+    fn record(&mut self, response: &ElectLeadersResponse) -> Result<(), AdminError> {
+        let elected_before = self.elected.len();
+        let mut not_needed = 0_usize;
+        let mut first_error = None;
+        self.refused.clear();
+        for topic in &response.replica_election_results {
+            for part in &topic.partition_result {
+                let name = format!("{}-{}", topic.topic.0, part.partition_id);
+                match check_change_error(&name, part.error_code, part.error_message.as_ref()) {
+                    Ok(()) => self.elected.push(name),
+                    Err(error) if error.code == Some(ErrorCode::ElectionNotNeeded) => {
+                        not_needed += 1;
+                    }
+                    Err(error) => {
+                        first_error.get_or_insert(error);
+                        self.refused.push(name);
+                    }
+                }
+            }
+        }
+
+        self.unchanged = not_needed.saturating_sub(elected_before);
+        first_error.map_or(Ok(()), Err)
+    }
+
+    fn into_reply(self) -> Reply {
+        let Election { elected, unchanged, .. } = self;
         let topics = elected.iter().filter_map(|name| Some(name.rsplit_once('-')?.0));
         let internal = topics.filter(|topic| is_internal(topic)).count();
         let message = |note: &str| match elected.len() {
@@ -247,6 +336,22 @@ impl From<Election> for Reply {
         };
         Reply::success_with_data(message(""), json!({"elected": elected, "unchanged": unchanged}))
             .with_detailed_text(message(&format_internal_note(internal)))
+    }
+
+    /// Adds the partitions with a new leader, if there are any, and the refused ones to a failure.
+    fn add_to_failure(self, failure: Reply) -> Reply {
+        let Election { elected, refused, unchanged } = self;
+        if elected.is_empty() {
+            return failure;
+        }
+
+        let mut sentence =
+            format!("the leader of {} has changed", format_partition_names(&elected));
+        if !refused.is_empty() {
+            sentence += &format!(", but not that of {}", format_partition_names(&refused));
+        }
+        let data = json!({"elected": elected, "unchanged": unchanged, "refused": refused});
+        failure.with_partial_result(&sentence, String::new(), data)
     }
 }
 
@@ -272,14 +377,12 @@ fn find_silent_leaders(
     Ok(silent)
 }
 
-/// Sends one ElectLeaders request. Adds the partitions with a new leader to `elected`, and returns
-/// the number of the others.
+/// Sends one ElectLeaders request.
 fn request_elections(
     partitions: &[PartitionArg],
     kind: i8,
-    elected: &mut Vec<String>,
     transport: &mut dyn Transport,
-) -> Result<usize, AdminError> {
+) -> Result<ElectLeadersResponse, AdminError> {
     let topics = group_by_topic(partitions).into_iter().map(|(name, numbers)| {
         TopicPartitions::default().with_topic(to_topic_name(name)).with_partitions(numbers)
     });
@@ -302,18 +405,5 @@ fn request_elections(
         },
     )?;
     check_change_error("elect", response.error_code, None)?;
-
-    let mut unchanged = 0;
-    for topic in &response.replica_election_results {
-        for part in &topic.partition_result {
-            let name = format!("{}-{}", topic.topic.0, part.partition_id);
-            if ErrorCode::from_code(part.error_code) == ErrorCode::ElectionNotNeeded {
-                unchanged += 1;
-                continue;
-            }
-            check_change_error(&name, part.error_code, part.error_message.as_ref())?;
-            elected.push(name);
-        }
-    }
-    Ok(unchanged)
+    Ok(response)
 }

@@ -158,6 +158,17 @@ pub fn describe_cluster(transport: &mut dyn Transport) -> Result<TopicCopyCluste
     retry_or_explain(transport, |transport| fetch_metadata(None, transport)).map(to_cluster_info)
 }
 
+/// The same for the source of a copy, whose replication factors leave out the replicas that moves
+/// in progress are adding.
+///
+/// # Errors
+/// Why they are unknown.
+pub fn describe_source(transport: &mut dyn Transport) -> Result<TopicCopyClusterInfo, String> {
+    let mut response = retry_or_explain(transport, |transport| fetch_metadata(None, transport))?;
+    crate::topics::omit_added_replicas(&mut response.topics, transport);
+    Ok(to_cluster_info(response))
+}
+
 fn to_cluster_info(response: m::MetadataResponse) -> TopicCopyClusterInfo {
     TopicCopyClusterInfo {
         id: kafkarium_client::metadata::cluster_id(&response).map(str::to_owned),

@@ -13,8 +13,8 @@ use super::topic_results::{
 };
 use super::{
     AdminError, RETRY_BACKOFF, TIMEOUT_MS, TopicDifference, TopicLookup, Transport,
-    check_change_error, fetch_metadata, from_wire_broker_ids, send_change, send_request, str_bytes,
-    to_wire_broker_id, with_retries,
+    check_change_error, fetch_metadata, from_wire_broker_ids, partitions, send_change,
+    send_request, str_bytes, to_wire_broker_id, with_retries,
 };
 use crate::leader_offsets::{LeaderOffsetQueries, ListOffsetsError};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -46,8 +46,11 @@ pub(super) fn list<'a>(
     internal: bool,
     transport: &mut dyn Transport,
 ) -> Result<TopicList<'a>, AdminError> {
-    let mut topics = Vec::from_iter(fetch_metadata(None, transport)?.topics.iter().map(to_listed));
-    topics.retain(|topic| (internal || !topic.is_internal) && listed.selects(&topic.name));
+    let mut found = fetch_metadata(None, transport)?.topics;
+    found.retain(|topic| (internal || !topic.is_internal) && listed.selects(&topic_name_of(topic)));
+    omit_added_replicas(&mut found, transport);
+
+    let mut topics = Vec::from_iter(found.iter().map(to_listed));
     topics.sort_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
     Ok(TopicList { listed, topics })
 }
@@ -64,6 +67,29 @@ fn to_listed(topic: &MetadataResponseTopic) -> ListedTopic {
 
 pub(super) fn topic_name_of(topic: &MetadataResponseTopic) -> String {
     topic.name.as_ref().map(|name| name.0.to_string()).unwrap_or_default()
+}
+
+/// Removes the replicas that moves in progress are adding, which are no part of the replication
+/// factor. Such a move always has a replica that is out of sync, so only then it asks for the moves.
+pub(super) fn omit_added_replicas(
+    topics: &mut [MetadataResponseTopic],
+    transport: &mut dyn Transport,
+) {
+    let mut all = topics.iter().flat_map(|topic| &topic.partitions);
+    if all.all(|part| part.isr_nodes.len() >= part.replica_nodes.len()) {
+        return;
+    }
+
+    let moves = partitions::fetch_running_moves_best_effort(transport);
+    for topic in topics {
+        let name = topic_name_of(topic);
+        for part in &mut topic.partitions {
+            let partition = PartitionArg { topic: name.clone(), partition: part.partition_index };
+            if let Some(running) = moves.get(&partition) {
+                part.replica_nodes.retain(|broker| !running.adding.contains(&BrokerId(broker.0)));
+            }
+        }
+    }
 }
 
 fn replication_factor(topic: &MetadataResponseTopic) -> usize {
@@ -303,13 +329,16 @@ pub(super) fn find_differences(
     let TopicCommand::Create { name, partitions, replicas, assignment, config, .. } = create else {
         return Err(AdminError::new("the command creates no topic"));
     };
-    let topic = fetch_topic_metadata(name, transport)?;
+    let mut topic = fetch_topic_metadata(name, transport)?;
     let assigned = assignment.as_ref().map(|assignment| &assignment.0);
     let partitions =
         partitions.and_then(|count| usize::try_from(count).ok()).or(assigned.map(Vec::len));
     let replicas = replicas
         .and_then(|count| usize::try_from(count).ok())
         .or_else(|| assigned?.first().map(Vec::len));
+    if replicas.is_some_and(|wanted| wanted < replication_factor(&topic)) {
+        omit_added_replicas(std::slice::from_mut(&mut topic), transport);
+    }
 
     let mut differences = Vec::new();
     let found = topic.partitions.len();

@@ -206,7 +206,7 @@ fn the_next_check_of_a_move_repeats_no_request_that_can_wait_for_zookeeper() {
         let cluster =
             FakeCluster { uses_zookeeper: true, loses_topic_configs: true, ..Default::default() }
                 .start(1);
-        let reassigner = ReassignmentStateMachine::new_cleanup_only();
+        let reassigner = ReassignmentStateMachine::new_cleanup_only(&[]);
 
         let outcome = if is_in_background {
             let runtime = tokio::runtime::Runtime::new().expect("a runtime");

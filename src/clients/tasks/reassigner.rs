@@ -67,17 +67,22 @@ async fn run_reassigner(
 ) {
     let mut driver = TcpClientDriver::from_config(ReassignmentRunner::new(reassigner, 0), config);
     driver.zookeeper_timeout = Some(ZOOKEEPER_TIMEOUT);
+    let mut notice = Some(notice);
     while !driver.client.is_done() {
         if stopped.has_changed().unwrap_or(false) && *stopped.borrow_and_update() {
             driver.client.cancel_unstarted_moves();
         }
         driver.step(POLL_TIMEOUT).await;
+
+        // A failure is reported at once, also if the removal of throttles waits for other moves.
+        if let Some(ReassignmentOutcome::Failed(reason)) = &driver.client.reassigner.outcome
+            && let Some(notice) = notice.take()
+        {
+            let _ = notice.send(format!("the reassignment has failed: {reason}"));
+        }
     }
 
-    let reassigner = &driver.client.reassigner;
-    if let Some(ReassignmentOutcome::Failed(reason)) = &reassigner.outcome {
-        let _ = notice.send(format!("the reassignment has failed: {reason}"));
-    } else if reassigner.has_removed_stale_throttles() {
-        let _ = notice.send("throttles that an earlier move had left are removed".to_owned());
+    if let Some((notice, text)) = notice.zip(driver.client.reassigner.throttle_notice()) {
+        let _ = notice.send(text);
     }
 }

@@ -465,7 +465,9 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "drain",
         "First in-sync replicas on other brokers become leaders; clients notice one retry. Then \
          the replicas are copied to the brokers with the fewest. If there are no more brokers \
-         than replicas, the replicas stay as followers. For a restart `--leaders` is enough.",
+         than replicas, the replicas stay as followers. It fails if it has to leave a leader. For a \
+         restart `--leaders` is enough. It puts the broker last in its partitions' replicas, so \
+         afterwards `spread` gives it leaders again, and `elect preferred` does not.",
         &[
             "drain 2",
             "drain 2 --leaders",
@@ -497,8 +499,8 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "reassign cancel",
         "New replicas are removed, the old ones stay, and moves that are complete stay too. \
-         Without a partition it also cancels moves that have not begun, and removes their \
-         throttles.",
+         Without a partition it also cancels moves that have not begun, and removes all \
+         throttles. With a partition it removes only the throttles of that one.",
         &["reassign cancel", "reassign cancel orders-0"],
         &["reassign start", "reassign list"],
     ),

@@ -34,7 +34,7 @@ pub enum ConsoleCommandOutcome {
     },
 }
 
-/// What `produce` or `consume` has done before it failed.
+/// What a command has done before it failed.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PartialResult {
     /// The output for people, such as the records that were read. May be empty.
@@ -122,6 +122,21 @@ impl Reply {
 
     pub fn failed(reason: impl Into<String>) -> Reply {
         Reply::failed_with_exit_code(Reply::FAILED, reason)
+    }
+
+    /// Adds the part of the work that was done to a failure: `sentence` says which it is, and `text`
+    /// and `data` are its output. Lessons keep comparing the cause alone.
+    #[must_use]
+    pub fn with_partial_result(mut self, sentence: &str, text: String, data: Value) -> Reply {
+        if let Reply::Failed { reason, partial, .. } = &mut self {
+            let cause = partial.take().map_or_else(|| reason.clone(), |partial| partial.cause);
+            let missing_partitions = Vec::new();
+            *partial = Some(Box::new(PartialResult { text, data, cause, missing_partitions }));
+            if !sentence.is_empty() {
+                *reason = format!("{sentence}: {reason}");
+            }
+        }
+        self
     }
 
     /// A failure because this kind of cluster does not support the command.

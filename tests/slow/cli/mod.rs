@@ -16,4 +16,5 @@ mod reads;
 mod records;
 mod stories;
 mod teaching;
+mod unsettled;
 mod waits;

@@ -68,7 +68,7 @@ impl CrossClusterCopyPlan {
         // This shows at once whether the cluster answers.
         from.connect()?;
         to.connect()?;
-        let source = topic_copy::describe_cluster(&mut from.open_retrying_transport()?)
+        let source = topic_copy::describe_source(&mut from.open_retrying_transport()?)
             .map_err(CliError::failed)?;
         let target = topic_copy::describe_cluster(&mut to.open_retrying_transport()?)
             .map_err(CliError::failed)?;

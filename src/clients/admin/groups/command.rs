@@ -15,10 +15,10 @@ pub(crate) fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Repl
                 .map(Reply::from)
         }
         GroupCommand::Reset { name, topic: None, to, execute, .. } => {
-            reset::reset_all_topics(name, *to, *execute, transport).map(Reply::from)
+            reset::reset_all_topics(name, *to, *execute, transport)
         }
         GroupCommand::Reset { name, topic: Some(topic), partition, to, execute } => {
-            reset::reset_topic(name, topic, *partition, *to, *execute, transport).map(Reply::from)
+            reset::reset_topic(name, topic, *partition, *to, *execute, transport)
         }
         GroupCommand::Delete { names, if_exists } => {
             deletion::delete_all(deletion::Kind::Group, names, *if_exists, transport)

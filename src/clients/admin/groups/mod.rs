@@ -28,6 +28,7 @@ use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
     DeleteGroupsRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest,
 };
+use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::error::ErrorCode;
@@ -97,12 +98,41 @@ pub(crate) fn fetch_committed(
     Ok(offsets)
 }
 
+/// The partitions in which a coordinator has refused to change an offset. It has changed the others.
+#[derive(Default)]
+struct RefusedOffsets(BTreeMap<(String, i32), AdminError>);
+
+impl RefusedOffsets {
+    /// Records the error code of a partition. An error names the topic if it is about that, and
+    /// else the group.
+    fn check(
+        &mut self,
+        group: &str,
+        (topic, part): (&str, i32),
+        code: i16,
+        why: Option<&StrBytes>,
+    ) {
+        let subject = match ErrorCode::from_code(code) {
+            ErrorCode::TopicAuthorizationFailed | ErrorCode::UnknownTopicOrPartition => topic,
+            _ => group,
+        };
+        if let Err(error) = check_change_error(subject, code, why) {
+            self.0.insert((topic.to_owned(), part), error);
+        }
+    }
+
+    /// Fails with the error of the first partition, if there is one.
+    fn require_none(&self) -> Result<(), AdminError> {
+        self.0.values().next().cloned().map_or(Ok(()), Err)
+    }
+}
+
 fn commit_offsets(
     name: &str,
     offsets: &OffsetsByPartition,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<(), AdminError> {
+) -> Result<RefusedOffsets, AdminError> {
     let without_metadata =
         offsets.iter().map(|((topic, part), offset)| (topic.as_str(), *part, *offset, ""));
     commit_with_metadata(name, without_metadata, None, coordinator, transport)
@@ -116,7 +146,7 @@ fn commit_with_metadata<'a>(
     membership: Option<&MemberIdAndGeneration>,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<(), AdminError> {
+) -> Result<RefusedOffsets, AdminError> {
     let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
     for (topic, part, offset, metadata) in offsets {
         let partition = OffsetCommitRequestPartition::default()
@@ -146,16 +176,20 @@ fn commit_with_metadata<'a>(
     let response =
         send_change!(transport, DestinationBroker::Broker(coordinator), OffsetCommit, request)?;
 
-    let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-    partitions.try_for_each(|partition| match ErrorCode::from_code(partition.error_code) {
-        // The member joins the next generation meanwhile.
-        error @ (ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration)
-            if membership.is_some() =>
-        {
-            Err(AdminError::new_retriable(format!("{name}: {error}")))
+    let mut refused = RefusedOffsets::default();
+    for topic in &response.topics {
+        for part in &topic.partitions {
+            // The member joins the next generation meanwhile.
+            if let error @ (ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration) =
+                ErrorCode::from_code(part.error_code)
+                && membership.is_some()
+            {
+                return Err(AdminError::new_retriable(format!("{name}: {error}")));
+            }
+            refused.check(name, (&topic.name, part.partition_index), part.error_code, None);
         }
-        _ => check_change_error(name, partition.error_code, None),
-    })
+    }
+    Ok(refused)
 }
 
 /// Fails unless a group exists.

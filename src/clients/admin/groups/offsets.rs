@@ -135,7 +135,8 @@ pub fn commit_as_member(
         let offsets = offsets.iter().map(|(at, (offset, metadata))| {
             (at.topic.as_str(), at.partition, *offset, metadata.as_str())
         });
-        commit_with_metadata(group, offsets, Some(&membership()), coordinator, transport)
+        commit_with_metadata(group, offsets, Some(&membership()), coordinator, transport)?
+            .require_none()
     });
     result.map_err(|error| error.into_message(transport))
 }

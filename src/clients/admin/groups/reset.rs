@@ -3,27 +3,29 @@
 //! Invariants: it shows the present and the new offset of each partition, and changes them only
 //! with `--execute`. It refuses a group with members, because their next commit would overwrite the
 //! offsets. The new offsets are computed once, so that a repeated commit does not move a group by
-//! `+N` twice.
+//! `+N` twice. If only some are committed, the failure says which.
 
 use super::super::{AdminError, Transport, format_if_known, last_records, topics, with_retries};
 use super::{
-    OffsetsByPartition, commit_offsets, describe, fetch_committed, find_coordinator, share_groups,
+    OffsetsByPartition, RefusedOffsets, commit_offsets, describe, fetch_committed,
+    find_coordinator, share_groups,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
+use kafkarium_command::placement::format_partition_names;
 use kafkarium_command::positions::{ClampedOffsets, NumericTime};
 use kafkarium_command::time::TimeArg;
 use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The result of `group reset`.
-pub(super) struct OffsetReset {
+struct OffsetReset {
     group: String,
     kind: GroupKind,
     before: OffsetsByPartition,
@@ -57,7 +59,7 @@ pub(super) fn reset_topic(
     to: ResetPosition,
     execute: bool,
     transport: &mut dyn Transport,
-) -> Result<OffsetReset, AdminError> {
+) -> Result<Reply, AdminError> {
     let notice = assumed_zone_notice(to, transport);
     reset(group, execute, notice, transport, |before, transport| {
         let found = match partition {
@@ -87,7 +89,7 @@ pub(super) fn reset_all_topics(
     to: ResetPosition,
     execute: bool,
     transport: &mut dyn Transport,
-) -> Result<OffsetReset, AdminError> {
+) -> Result<Reply, AdminError> {
     let notice = assumed_zone_notice(to, transport);
     reset(group, execute, notice, transport, |before, transport| {
         let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
@@ -117,7 +119,7 @@ pub fn reset_to_offsets(
         let mut after = NewOffsets::default();
         clamp_to_logs(offsets, &mut after, transport).map(|()| after)
     });
-    result.map_or_else(|error| error.into_reply(transport), Reply::from)
+    result.unwrap_or_else(|error| error.into_reply(transport))
 }
 
 /// The sentence that names the zone of a time that was given without one.
@@ -134,7 +136,7 @@ fn reset(
     notice: Option<String>,
     transport: &mut dyn Transport,
     new_offsets: impl Fn(&OffsetsByPartition, &mut dyn Transport) -> Result<NewOffsets, AdminError>,
-) -> Result<OffsetReset, AdminError> {
+) -> Result<Reply, AdminError> {
     let (kind, before, after) = with_retries(transport, |transport| {
         let coordinator = find_coordinator(group, transport)?;
         let kind = require_no_members(group, coordinator, transport)?;
@@ -143,21 +145,34 @@ fn reset(
         Ok((kind, before, after))
     })?;
 
-    if execute {
-        with_retries(transport, |transport| {
-            let coordinator = find_coordinator(group, transport)?;
-            let is_share = kind == GroupKind::Share;
-            alter_group_offsets(group, is_share, &after.offsets, coordinator, transport)
-        })?;
-    }
-    Ok(OffsetReset {
-        group: group.to_owned(),
+    let group_name = group.to_owned();
+    let reset = OffsetReset {
+        group: group_name,
         kind,
         before,
         after,
         is_executed: execute,
         zone_notice: notice,
-    })
+    };
+    if !execute {
+        return Ok(reset.into());
+    }
+
+    let mut refused = RefusedOffsets::default();
+    let result = with_retries(transport, |transport| {
+        let coordinator = find_coordinator(group, transport)?;
+        let is_share = kind == GroupKind::Share;
+        refused =
+            alter_group_offsets(group, is_share, &reset.after.offsets, coordinator, transport)?;
+        refused.require_none()
+    });
+    match result {
+        Ok(()) => Ok(reset.into()),
+        Err(error) if (1..reset.after.offsets.len()).contains(&refused.0.len()) => {
+            Ok(reset.add_to_failure(&refused, error.into_reply(transport)))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Adds the new offset of each partition of a topic to `after`. A shift leaves out those without a
@@ -238,7 +253,7 @@ fn alter_group_offsets(
     offsets: &OffsetsByPartition,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<(), AdminError> {
+) -> Result<RefusedOffsets, AdminError> {
     if is_share {
         share_groups::alter_start_offsets(name, offsets, coordinator, transport)
     } else {
@@ -328,29 +343,54 @@ fn resolve_log_position(
     Ok(())
 }
 
-impl From<OffsetReset> for Reply {
-    /// A table of the offsets before and after the reset, which says whether they are committed.
-    fn from(reset: OffsetReset) -> Reply {
-        let OffsetReset { group, kind, before, after, is_executed, zone_notice } = reset;
+impl OffsetReset {
+    /// The offsets before and after the reset: as a table, and as JSON.
+    fn render(&self) -> (String, Value) {
         let mut rows = Vec::new();
         let mut partitions = Vec::new();
-        for (at @ (topic, number), offset) in &after.offsets {
-            let before = before.get(at);
-            rows.push(vec![
-                format!("{topic}-{number}"),
-                format_if_known(before),
-                offset.to_string(),
-            ]);
+        for (at @ (topic, number), offset) in &self.after.offsets {
+            let before = self.before.get(at);
+            rows.push(vec![format_partition(at), format_if_known(before), offset.to_string()]);
             partitions.push(
                 json!({"topic": topic, "partition": number, "before": before, "after": offset}),
             );
         }
 
-        let table = format_table(&["PARTITION", "BEFORE", "AFTER"], &rows);
+        let data =
+            json!({"group": self.group, "executed": self.is_executed, "partitions": partitions});
+        (format_table(&["PARTITION", "BEFORE", "AFTER"], &rows), data)
+    }
+
+    /// Adds the offsets that are committed, and the partitions of the others, to a failure.
+    fn add_to_failure(mut self, refused: &RefusedOffsets, failure: Reply) -> Reply {
+        self.after.offsets.retain(|at, _| !refused.0.contains_key(at));
+        let moved = Vec::from_iter(self.after.offsets.keys().map(format_partition));
+        let refused = Vec::from_iter(refused.0.keys().map(format_partition));
+        let sentence = format!(
+            "{} has moved in {}, but not in {}",
+            self.group,
+            format_partition_names(&moved),
+            format_partition_names(&refused)
+        );
+
+        let (table, mut data) = self.render();
+        data["refused"] = json!(refused);
+        failure.with_partial_result(&sentence, table, data)
+    }
+}
+
+fn format_partition((topic, number): &(String, i32)) -> String {
+    format!("{topic}-{number}")
+}
+
+impl From<OffsetReset> for Reply {
+    /// A table of the offsets before and after the reset, which says whether they are committed.
+    fn from(reset: OffsetReset) -> Reply {
+        let (table, data) = reset.render();
+        let OffsetReset { group, kind, after, is_executed, zone_notice, .. } = reset;
         let notice = zone_notice.map(|notice| format!("{notice}\n")).unwrap_or_default();
         let last =
             if is_executed { "Committed." } else { "Nothing has changed: --execute does it." };
-        let data = json!({"group": group, "executed": is_executed, "partitions": partitions});
 
         let created = match (kind, is_executed) {
             (GroupKind::New, true) => Some(format!("there was no group {group}, so it is created")),

@@ -8,7 +8,7 @@ use super::super::{
     AdminError, Transport, check_change_error, check_error, send_change, send_request,
 };
 use super::description::{GroupDescription, MemberDescription};
-use super::{OffsetsByPartition, if_supported, to_group_id};
+use super::{OffsetsByPartition, RefusedOffsets, if_supported, to_group_id};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
@@ -134,7 +134,7 @@ pub(super) fn alter_start_offsets(
     offsets: &OffsetsByPartition,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<(), AdminError> {
+) -> Result<RefusedOffsets, AdminError> {
     let mut topics: BTreeMap<&str, Vec<alter::AlterShareGroupOffsetsRequestPartition>> =
         BTreeMap::new();
     for ((topic, partition), offset) in offsets {
@@ -163,7 +163,13 @@ pub(super) fn alter_start_offsets(
     )?;
 
     check_change_error(group, response.error_code, response.error_message.as_ref())?;
-    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-    partitions
-        .try_for_each(|one| check_change_error(group, one.error_code, one.error_message.as_ref()))
+
+    let mut refused = RefusedOffsets::default();
+    for topic in &response.responses {
+        for part in &topic.partitions {
+            let partition = (topic.topic_name.as_str(), part.partition_index);
+            refused.check(group, partition, part.error_code, part.error_message.as_ref());
+        }
+    }
+    Ok(refused)
 }

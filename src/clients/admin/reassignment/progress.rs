@@ -5,9 +5,8 @@
 //!
 //! Not here: moving partitions.
 
-use super::super::{
-    AdminError, Transport, format_counted_noun, from_wire_broker_ids, partitions, topics,
-};
+use super::super::partitions::{self, RunningMove};
+use super::super::{AdminError, Transport, format_counted_noun, topics};
 use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -100,20 +99,11 @@ impl OngoingReassignment {
 fn fetch_ongoing_reassignments(
     transport: &mut dyn Transport,
 ) -> Result<Vec<OngoingReassignment>, AdminError> {
-    let mut all = Vec::new();
-    for topic in &partitions::list_reassignments(transport)? {
-        for part in &topic.partitions {
-            let partition =
-                PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            all.push(OngoingReassignment {
-                replicas: from_wire_broker_ids(&part.replicas),
-                adding: from_wire_broker_ids(&part.adding_replicas),
-                removing: from_wire_broker_ids(&part.removing_replicas),
-                leader: None,
-                partition,
-            });
-        }
-    }
+    let to_ongoing = |(partition, RunningMove { replicas, adding, removing })| {
+        OngoingReassignment { partition, replicas, adding, removing, leader: None }
+    };
+    let mut all =
+        Vec::from_iter(partitions::fetch_running_moves(transport)?.into_iter().map(to_ongoing));
 
     let names: BTreeSet<String> = all.iter().map(|moving| moving.partition.topic.clone()).collect();
     if !names.is_empty() {
@@ -256,6 +246,13 @@ impl From<ReassignmentList> for Reply {
     fn from(list: ReassignmentList) -> Reply {
         let lines = list.moves.iter().map(|moving| list.move_to_text(moving)).chain(list.summary());
         let data = list.moves.iter().map(|moving| list.move_to_json(moving)).collect();
-        Reply::success_with_data(Vec::from_iter(lines).join("\n"), data)
+        let text = Vec::from_iter(lines).join("\n");
+        match list.stale_throttles.describe_permanent_rates() {
+            Some(rates) => {
+                let detailed = format!("{text}\n{rates}");
+                Reply::success_with_data(text, data).with_detailed_text(detailed)
+            }
+            None => Reply::success_with_data(text, data),
+        }
     }
 }

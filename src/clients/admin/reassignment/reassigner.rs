@@ -3,17 +3,17 @@
 //!
 //! Invariants: the state can be derived from the cluster and the plan, so nothing is lost if this
 //! process ends. A cancelled move does not start again, and if all moves in progress were
-//! cancelled, no others start.
+//! cancelled, no others start. The moves of others delay only the removal of throttles.
 //!
 //! Not here: threads and clocks, which the caller provides.
 
-use super::super::partitions::{self, RejectedMoves};
+use super::super::partitions::{self, RejectedMoves, RunningMove, RunningMoves};
 use super::super::runner::{NonBlockingAdminClient, ReplayableAdminOperation};
 use super::super::{AdminError, Transport, topics};
-use super::throttle::{self, AppliedReassignmentThrottles, ThrottledMove};
+use super::throttle::{self, AppliedReassignmentThrottles};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::PartitionArg;
-use kafkarium_command::placement::ReassignmentPlan;
+use kafkarium_command::placement::{ReassignmentPlan, same_brokers};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -79,9 +79,7 @@ impl fmt::Display for ReassignmentProgress {
 pub struct ReassignmentStateMachine {
     plan: Arc<ReassignmentPlan>,
     states: Vec<PartitionMoveState>,
-    /// How many checks have to find no moves before throttles are removed; `None`: they are not its
-    /// own.
-    idle_polls_required: Option<u32>,
+    /// How many checks in a row have found no moves after a cancellation.
     idle_polls: u32,
     has_other_moves: bool,
     failures: u32,
@@ -90,13 +88,14 @@ pub struct ReassignmentStateMachine {
     throttled: Option<AppliedReassignmentThrottles>,
     /// Whether it has removed throttles that an earlier move had left.
     removed_stale_throttles: bool,
-    /// The result; `None`: it has more to do.
+    /// A sentence about the rates that it has found and may not remove.
+    kept_rates: Option<String>,
+    /// The partitions whose throttles it removes after a cancellation; none means all.
+    cancelled: Vec<PartitionArg>,
+    /// Whether its own moves have ended, and it still has to remove their throttles.
+    awaits_cleanup: bool,
+    /// The result of its own moves; `None` until they have ended.
     pub outcome: Option<ReassignmentOutcome>,
-}
-
-/// Whether two lists hold the same brokers.
-fn same_brokers(one: &[BrokerId], other: &[BrokerId]) -> bool {
-    one.len() == other.len() && one.iter().all(|broker| other.contains(broker))
 }
 
 impl ReassignmentStateMachine {
@@ -107,34 +106,34 @@ impl ReassignmentStateMachine {
             throttle: if plan.new_replica_count() > 0 { plan.throttle } else { None },
             ..plan.clone()
         };
-        let idle_polls_required = plan.throttle.map(|_| 0);
         ReassignmentStateMachine {
             states: vec![PartitionMoveState::Pending; plan.moves.len()],
             plan: Arc::new(plan),
-            idle_polls_required,
             idle_polls: 0,
             has_other_moves: false,
             failures: 0,
             rejected: RejectedMoves::new(),
             throttled: None,
             removed_stale_throttles: false,
+            kept_rates: None,
+            cancelled: Vec::new(),
+            awaits_cleanup: false,
             outcome: None,
         }
     }
 
-    /// A reassigner without moves: it waits until all current moves have ended, and removes the
-    /// throttles.
-    pub fn new_cleanup_only() -> ReassignmentStateMachine {
-        let nothing = ReassignmentPlan {
-            moves: Vec::new(),
-            throttle: None,
-            batch_size: 1,
-            obstacles: Vec::new(),
-        };
+    /// A reassigner without moves, which removes the throttles of `cancelled` partitions. If there
+    /// are none, it waits until all current moves have ended, and removes all throttles.
+    pub fn new_cleanup_only(cancelled: &[PartitionArg]) -> ReassignmentStateMachine {
         ReassignmentStateMachine {
-            idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL),
-            ..ReassignmentStateMachine::new(&nothing)
+            cancelled: cancelled.to_vec(),
+            ..ReassignmentStateMachine::new(&ReassignmentPlan::default())
         }
+    }
+
+    /// Whether it has nothing more to do.
+    pub fn is_done(&self) -> bool {
+        self.outcome.is_some() && !self.awaits_cleanup
     }
 
     pub fn progress(&self) -> ReassignmentProgress {
@@ -164,12 +163,41 @@ impl ReassignmentStateMachine {
         self.throttled.as_ref().map_or(&[], |set| &set.permanent)
     }
 
-    /// Brokers that were down when throttles were removed, and still have one.
-    pub fn still_throttled_brokers(&self) -> &[BrokerId] {
-        match (&self.throttled, &self.outcome) {
-            (Some(throttles), Some(_)) => &throttles.brokers,
-            _ => &[],
+    /// The sentence that says that `--throttle` has no effect, because of a permanent throttle.
+    pub(crate) fn permanent_rates(&self) -> Option<String> {
+        self.throttled.as_ref()?.permanent_rates.clone()
+    }
+
+    /// The partitions that the cluster has refused to move.
+    pub(crate) fn rejected_moves(&self) -> &RejectedMoves {
+        &self.rejected
+    }
+
+    /// What the user has to know about throttles if it is not polled again: those that stay, or
+    /// that an earlier move had left.
+    pub fn throttle_notice(&self) -> Option<String> {
+        let Some(throttled) = &self.throttled else {
+            if self.awaits_other_moves() {
+                let notice = "other partitions are still moving: `reassign cancel` removes \
+                              throttles once they have ended";
+                return Some(notice.to_owned());
+            }
+            let removed = "an earlier move had left its throttles: they are removed";
+            let removed = self.removed_stale_throttles.then(|| removed.to_owned());
+            return self.kept_rates.clone().or(removed);
+        };
+
+        if self.awaits_cleanup {
+            return Some(format!(
+                "other partitions are still moving, so {}: `reassign cancel` removes them once \
+                 those moves have ended",
+                throttled.describe()?
+            ));
         }
+        let down = throttled.brokers.first().filter(|_| self.outcome.is_some())?;
+        Some(format!(
+            "broker {down} is down and keeps its throttle: `reassign cancel` removes it later"
+        ))
     }
 
     /// Whether it has set throttles.
@@ -177,19 +205,14 @@ impl ReassignmentStateMachine {
         self.throttled.is_some()
     }
 
-    /// Whether it has removed throttles that an earlier move had left.
-    pub fn has_removed_stale_throttles(&self) -> bool {
-        self.removed_stale_throttles
-    }
-
     /// Whether it only waits for moves of others.
     pub fn is_watch_only(&self) -> bool {
         self.states.is_empty()
     }
 
-    /// Whether the last check found moves of others.
-    pub fn has_other_moves(&self) -> bool {
-        self.has_other_moves
+    /// Whether it only waits for the moves of others to end, before it removes all throttles.
+    pub fn awaits_other_moves(&self) -> bool {
+        self.outcome.is_none() && self.has_other_moves
     }
 
     /// Checks all moves, and takes the next step.
@@ -212,48 +235,57 @@ impl ReassignmentStateMachine {
         (0..self.states.len()).filter(|index| self.states[*index] == wanted).collect()
     }
 
+    /// The indexes of the moves that have started, and have no result yet.
+    fn started_moves(&self) -> Vec<usize> {
+        use PartitionMoveState::{InProgress, Unconfirmed};
+        let all = 0..self.states.len();
+        all.filter(|index| matches!(self.states[*index], InProgress | Unconfirmed)).collect()
+    }
+
     /// Checks all moves, and takes the next step.
     pub(super) fn try_poll(
         &self,
         transport: &mut dyn Transport,
     ) -> Result<ReassignmentStateMachine, AdminError> {
         let mut next = ReassignmentStateMachine { failures: 0, ..self.clone() };
-        let in_progress = partitions::fetch_moving_partitions(transport)?;
-        next.record_ended_moves(&in_progress, transport)?;
+        let running = partitions::fetch_running_moves(transport)?;
+        next.record_ended_moves(&running, transport)?;
 
-        let moving = next.progress().moving;
-        let chosen: Vec<usize> = next
+        // A move that is in progress already does not wait for a place in the batch.
+        let (mut chosen, waiting): (Vec<usize>, Vec<usize>) = next
             .move_indexes_in_state(PartitionMoveState::Pending)
             .into_iter()
-            .take(next.plan.batch_size.saturating_sub(moving))
-            .collect();
+            .partition(|index| next.is_running_as_planned(*index, &running));
+        let moving = next.progress().moving;
+        let places = next.plan.batch_size.saturating_sub(moving + chosen.len());
+        chosen.extend(waiting.into_iter().take(places));
+
         if !chosen.is_empty() {
-            next.start_moves(&chosen, moving == 0 && in_progress.is_empty(), transport)?;
+            next.start_moves(&chosen, &running, transport)?;
         } else if moving == 0 {
-            next.finish(!in_progress.is_empty(), transport)?;
+            next.finish(&running, transport)?;
         }
         Ok(next)
     }
 
-    /// Records the result of each started move that is no longer `in_progress`. If all of them were
+    /// Whether the partition of a move is moving to the planned replicas.
+    fn is_running_as_planned(&self, index: usize, running: &RunningMoves) -> bool {
+        let target = running.get(self.partition_of_move(index)).map(RunningMove::target);
+        target.is_some_and(|target| target == self.plan.moves[index].to)
+    }
+
+    /// Records the result of each started move that is no longer `running`. If all of them were
     /// cancelled, so are those that have not started.
     fn record_ended_moves(
         &mut self,
-        in_progress: &BTreeSet<PartitionArg>,
+        running: &RunningMoves,
         transport: &mut dyn Transport,
     ) -> Result<(), AdminError> {
-        let started: Vec<usize> = (0..self.states.len())
-            .filter(|index| {
-                matches!(
-                    self.states[*index],
-                    PartitionMoveState::InProgress | PartitionMoveState::Unconfirmed
-                )
-            })
-            .collect();
+        let started = self.started_moves();
         let ended: Vec<usize> = started
             .iter()
             .copied()
-            .filter(|index| !in_progress.contains(self.partition_of_move(*index)))
+            .filter(|index| !running.contains_key(self.partition_of_move(*index)))
             .collect();
         if ended.is_empty() {
             return Ok(());
@@ -296,56 +328,50 @@ impl ReassignmentStateMachine {
     }
 
     /// Sets the throttles, starts the moves at the `chosen` indexes of the plan, and records the
-    /// state of each. `is_only_move` says that nothing else moves.
+    /// state of each.
     fn start_moves(
         &mut self,
         chosen: &[usize],
-        is_only_move: bool,
+        running: &RunningMoves,
         transport: &mut dyn Transport,
     ) -> Result<(), AdminError> {
         let known = self.fetch_current_replicas(chosen, transport)?;
-        let (chosen, deleted): (Vec<usize>, Vec<usize>) =
-            chosen.iter().partition(|index| known.contains_key(self.partition_of_move(**index)));
-        deleted.iter().for_each(|index| self.states[*index] = PartitionMoveState::TopicDeleted);
-        if chosen.is_empty() {
+        let mut requested = Vec::new();
+        for index in chosen.iter().copied() {
+            let partition = self.partition_of_move(index).clone();
+            self.states[index] = if !known.contains_key(&partition) {
+                PartitionMoveState::TopicDeleted
+            } else if self.is_running_as_planned(index, running) {
+                PartitionMoveState::InProgress
+            } else if running.contains_key(&partition) && !self.plan.may_redirect {
+                let reason = format!("{partition} has begun to move elsewhere");
+                self.rejected.insert(partition, reason);
+                PartitionMoveState::Rejected
+            } else {
+                requested.push(index);
+                PartitionMoveState::InProgress
+            };
+        }
+        if chosen.iter().all(|index| self.states[*index] != PartitionMoveState::InProgress) {
             return Ok(());
         }
 
-        if let Some(rate) = self.plan.throttle {
-            let is_throttled = |state: &PartitionMoveState| {
-                matches!(
-                    state,
-                    PartitionMoveState::Pending
-                        | PartitionMoveState::InProgress
-                        | PartitionMoveState::Unconfirmed
-                )
-            };
-            let moving =
-                self.plan.moves.iter().zip(&self.states).filter(|(_, state)| is_throttled(state));
-            let throttled = moving.map(|(planned, _)| ThrottledMove {
-                partition: &planned.current.partition,
-                from: &planned.current.replicas,
-                to: &planned.to,
-            });
-            let throttled = throttled.collect::<Vec<_>>();
-            self.throttled = Some(throttle::set(
-                rate,
-                &throttled,
-                is_only_move,
-                self.throttled.as_ref(),
-                transport,
-            )?);
+        let plan = Arc::clone(&self.plan);
+        if let Some(rate) = plan.throttle {
+            let started = self.started_moves().into_iter().map(|index| &plan.moves[index]);
+            let before = self.throttled.as_ref();
+            let started = Vec::from_iter(started);
+            self.throttled = Some(throttle::set(rate, &started, running, before, transport)?);
+        }
+        if requested.is_empty() {
+            return Ok(());
         }
 
-        let moves: Vec<_> = chosen
-            .iter()
-            .map(|index| {
-                (self.partition_of_move(*index), Some(self.plan.moves[*index].to.as_slice()))
-            })
-            .collect();
-        let rejected = partitions::alter_reassignments(&moves, transport);
+        let moves = requested.iter().map(|index| &plan.moves[*index]);
+        let moves = moves.map(|planned| (&planned.current.partition, Some(planned.to.as_slice())));
+        let rejected = partitions::alter_reassignments(&Vec::from_iter(moves), transport);
         if rejected.is_err()
-            && is_only_move
+            && running.is_empty()
             && let Some(throttled) = &mut self.throttled
         {
             // The throttles are for moves that did not start.
@@ -353,54 +379,41 @@ impl ReassignmentStateMachine {
         }
 
         let rejected = rejected?;
-        for index in chosen {
-            let is_refused = rejected.contains_key(self.partition_of_move(index));
-            self.states[index] = if is_refused {
-                PartitionMoveState::Rejected
-            } else {
-                PartitionMoveState::InProgress
-            };
+        for index in requested {
+            if rejected.contains_key(self.partition_of_move(index)) {
+                self.states[index] = PartitionMoveState::Rejected;
+            }
         }
         self.rejected.extend(rejected);
         Ok(())
     }
 
     /// Ends the reassignment after its last move: removes the throttles, elects the preferred
-    /// leaders, and sets `outcome`. Throttles apply to whole brokers, so their removal waits for a
-    /// later poll while the moves of others continue.
+    /// leaders, and sets `outcome`. Rates apply to whole brokers, so the removal waits for a later
+    /// poll while other moves are `running`.
     fn finish(
         &mut self,
-        has_other_moves: bool,
+        running: &RunningMoves,
         transport: &mut dyn Transport,
     ) -> Result<(), AdminError> {
-        self.has_other_moves = has_other_moves;
-        if let Some(idle_polls_required) = self.idle_polls_required {
-            self.idle_polls = if has_other_moves { 0 } else { self.idle_polls + 1 };
-            if has_other_moves {
-                return Ok(());
-            }
+        if self.is_watch_only() {
+            return self.clean_up_after_cancel(running, transport);
+        }
 
-            if let Some(throttled) = &mut self.throttled {
+        if let Some(throttled) = &mut self.throttled {
+            self.awaits_cleanup = !running.is_empty();
+            if running.is_empty() {
                 throttled.revert(transport)?;
-            } else if self.is_watch_only() {
-                let found = throttle::fetch(transport)?;
-                if !found.is_empty() && self.idle_polls <= idle_polls_required {
-                    return Ok(());
-                }
-                throttle::remove(&found, transport)?;
-                self.removed_stale_throttles = !found.is_empty();
             }
         }
-
-        let done: Vec<PartitionArg> = self
-            .move_indexes_in_state(PartitionMoveState::Done)
-            .into_iter()
-            .map(|index| self.partition_of_move(index).clone())
-            .collect();
-        if !done.is_empty() {
-            // Kafka elects the others later, when it checks for an imbalance.
-            let _ = partitions::elect_leaders(&done, partitions::PREFERRED, transport);
+        if self.outcome.is_some() {
+            return Ok(());
         }
+
+        // Kafka elects those that fail here later, when it checks for an imbalance.
+        let done = self.move_indexes_in_state(PartitionMoveState::Done).into_iter();
+        let done = Vec::from_iter(done.map(|index| self.partition_of_move(index).clone()));
+        partitions::try_elect_preferred(&done, transport);
 
         let was_cancelled = self.states.contains(&PartitionMoveState::Cancelled);
         self.outcome = Some(match self.rejection_summary() {
@@ -408,6 +421,36 @@ impl ReassignmentStateMachine {
             None if was_cancelled => ReassignmentOutcome::Cancelled,
             None => ReassignmentOutcome::Done,
         });
+        Ok(())
+    }
+
+    /// Removes the throttles of the cancelled partitions, or all of them once nothing is `running`.
+    fn clean_up_after_cancel(
+        &mut self,
+        running: &RunningMoves,
+        transport: &mut dyn Transport,
+    ) -> Result<(), AdminError> {
+        let is_for_all = self.cancelled.is_empty();
+        self.idle_polls = if running.is_empty() { self.idle_polls + 1 } else { 0 };
+        self.has_other_moves = is_for_all && !running.is_empty();
+        if self.has_other_moves {
+            return Ok(());
+        }
+
+        let mut found = throttle::fetch(transport)?;
+        if !is_for_all {
+            // A partition that moves again needs its entries.
+            let idle = self.cancelled.iter().filter(|named| !running.contains_key(named));
+            found = found.restricted_to(&Vec::from_iter(idle.cloned()));
+        }
+        if !found.is_empty() && (1..=IDLE_POLLS_AFTER_CANCEL).contains(&self.idle_polls) {
+            return Ok(());
+        }
+
+        found.remove(!is_for_all, transport)?;
+        self.removed_stale_throttles = is_for_all && !found.is_empty();
+        self.kept_rates = found.describe_permanent_rates();
+        self.outcome = Some(ReassignmentOutcome::Done);
         Ok(())
     }
 }
@@ -433,7 +476,13 @@ impl ReplayableAdminOperation for ReassignmentStateMachine {
         } else {
             None
         };
-        ReassignmentStateMachine { failures, outcome, ..self.clone() }
+
+        let mut next = ReassignmentStateMachine { failures, ..self.clone() };
+        if outcome.is_some() {
+            next.awaits_cleanup = false;
+            next.outcome = outcome;
+        }
+        next
     }
 }
 
@@ -460,7 +509,7 @@ impl ReassignmentRunner {
 
     /// Whether it has ended.
     pub fn is_done(&self) -> bool {
-        self.reassigner.outcome.is_some()
+        self.reassigner.is_done()
     }
 
     /// Starts no further moves.

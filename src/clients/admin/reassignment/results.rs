@@ -4,7 +4,7 @@ use super::ReassignmentStateMachine;
 use crate::partitions::{RequestedMoves, rejection_summary};
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::Reply;
-use kafkarium_command::placement::{ReassignmentGoal, ReassignmentPlan};
+use kafkarium_command::placement::{ReassignmentGoal, ReassignmentPlan, format_partition_names};
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ pub(super) enum Moves<'a> {
     Requested(RequestedMoves),
     /// The moves of a plan have begun.
     Started(&'a ReassignmentGoal<'a>, ReassignmentPlan),
-    Drained(DrainProgress),
+    Drained(DrainProgress, ReassignmentPlan),
 }
 
 /// How far a `drain` has got, in partitions.
@@ -26,6 +26,8 @@ pub(super) struct DrainProgress {
     pub(super) only_leaders: bool,
     /// Those that the brokers still lead.
     pub(super) leads: usize,
+    /// The names of those of them that no move takes away.
+    pub(super) stuck_leaders: Vec<String>,
     /// Those that leave the brokers, and those of them that are still being copied.
     pub(super) moved: usize,
     pub(super) copies: usize,
@@ -40,17 +42,12 @@ impl Moves<'_> {
         earlier_throttles: Option<String>,
         reassigner: Option<&ReassignmentStateMachine>,
     ) -> Reply {
-        let (text, data) = match self {
+        let (text, mut data) = match self {
             Moves::Planned(plan) => (plan.to_text(), plan.to_json()),
             Moves::Requested(moves) => render_requested(moves),
             Moves::Started(goal, plan) => render_started(goal, plan),
-            Moves::Drained(progress) => render_drained(progress),
+            Moves::Drained(progress, _) => render_drained(progress),
         };
-        if let Moves::Requested(moves) = self
-            && let Some(rejections) = rejection_summary(&moves.rejected)
-        {
-            return Reply::failed(format!("{text} {rejections}"));
-        }
 
         let mut sentences = vec![text];
         sentences.extend(earlier_throttles);
@@ -62,12 +59,41 @@ impl Moves<'_> {
                     "The brokers' throttle for {throttled} also applies to this move."
                 ));
             }
-            if let Some(rejections) = reassigner.rejection_summary() {
-                sentences.push(rejections);
-                return Reply::failed(sentences.join(" "));
-            }
         }
-        Reply::success_with_data(sentences.join(" "), data)
+        if let Moves::Started(_, plan) | Moves::Drained(_, plan) = self {
+            sentences.extend(plan.notes());
+            plan.add_partitions_to_json(&mut data);
+        }
+
+        let rejected = match self {
+            Moves::Requested(moves) => Some(&moves.rejected),
+            _ => reassigner.map(ReassignmentStateMachine::rejected_moves),
+        };
+        let rejected = rejected.filter(|rejected| !rejected.is_empty());
+        if let Some(rejected) = rejected {
+            sentences.extend(rejection_summary(rejected));
+            data["refused"] = rejected.keys().map(ToString::to_string).collect();
+        }
+
+        let text = sentences.join(" ");
+        if rejected.is_some() || self.is_incomplete_drain() {
+            return Reply::failed(text).with_partial_result("", String::new(), data);
+        }
+        let elections = match self {
+            Moves::Started(_, plan) => plan.describe_elections(),
+            _ => None,
+        };
+        sentences.extend(elections);
+        Reply::success_with_data(text, data)
+            .with_detailed_text(sentences.join(" "))
+            .with_warnings(reassigner.and_then(ReassignmentStateMachine::permanent_rates))
+    }
+
+    /// Whether it is a drain that has to leave a leader, or a partition that moves elsewhere.
+    fn is_incomplete_drain(&self) -> bool {
+        let Moves::Drained(progress, plan) = self else { return false };
+        !progress.stuck_leaders.is_empty()
+            || (!progress.only_leaders && !plan.moving_elsewhere.is_empty())
     }
 }
 
@@ -88,6 +114,7 @@ fn render_started(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> (Stri
         let what = topics.join(", ");
         let to = to.into_iter().collect::<Vec<_>>();
         let message = match moving {
+            0 if plan.is_partial() => format!("{what}: no replica moves."),
             0 => format!("{what}: spread evenly over {} already.", join_ids(&to)),
             moving => format!(
                 "{what}: {} moving, spread over {}.",
@@ -100,6 +127,7 @@ fn render_started(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> (Stri
     }
 
     let sentence = match (moving, goal) {
+        (0, _) if plan.is_partial() => "No replica moves.".to_owned(),
         (0, ReassignmentGoal::Spread { .. }) => {
             "Spread evenly already: nothing has to move.".to_owned()
         }
@@ -132,6 +160,12 @@ fn render_drained(progress: &DrainProgress) -> (String, Value) {
             format_counted_noun(leads, "partition")
         ),
     };
+    if !progress.stuck_leaders.is_empty() {
+        text.push_str(&format!(
+            " No other replica of {} was elected: it has to be in sync.",
+            format_partition_names(&progress.stuck_leaders)
+        ));
+    }
     if copies > 0 {
         text.push_str(&format!(
             " {} still being copied to others: `reassign list` shows them.",
@@ -147,13 +181,16 @@ fn render_drained(progress: &DrainProgress) -> (String, Value) {
         ));
     }
 
-    let data = json!({
+    let mut data = json!({
         "brokers": drained,
         "leads": leads,
         "copying": copies,
         "moved": moved - copies.min(moved),
         "kept": kept,
     });
+    if !progress.stuck_leaders.is_empty() {
+        data["still_led"] = json!(progress.stuck_leaders);
+    }
     (text, data)
 }
 

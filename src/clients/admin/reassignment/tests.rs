@@ -38,6 +38,8 @@ struct FakeCluster {
     /// The most moves at once so far.
     max_concurrent: usize,
     waits: u32,
+    /// The number of requests for elections.
+    elections: usize,
 }
 
 impl FakeCluster {
@@ -51,6 +53,7 @@ impl FakeCluster {
             rejected_partitions: Vec::new(),
             max_concurrent: 0,
             waits: 0,
+            elections: 0,
         }
     }
 
@@ -222,7 +225,10 @@ impl Transport for FakeCluster {
             Request::AlterPartitionReassignments(request) => self.reassign(request),
             Request::IncrementalAlterConfigs(request) => self.alter_configs(request),
             Request::DescribeConfigs(request) => self.describe_configs(request),
-            Request::ElectLeaders(_) => Response::ElectLeaders(m::ElectLeadersResponse::default()),
+            Request::ElectLeaders(_) => {
+                self.elections += 1;
+                Response::ElectLeaders(m::ElectLeadersResponse::default())
+            }
             Request::DescribeLogDirs(_) => match to {
                 DestinationBroker::Broker(broker) => self.describe_log_dirs(broker.0),
                 _ => {
@@ -257,7 +263,7 @@ fn moves_run_in_batches_and_throttles_are_removed_after_the_last() {
     );
     let of_topic =
         throttles.iter().find(|line| line.starts_with("orders leader")).expect("the topic's");
-    assert!(of_topic.ends_with("0:1,0:2,1:1,1:2,2:1,2:2,3:1,3:2,4:1,4:2,5:1,5:2"), "{of_topic}");
+    assert!(of_topic.ends_with("=0:1,0:2,1:1,1:2"), "only the batch: {of_topic}");
     let mut reassigner = rest.expect("four wait");
     for done in 1..=6 {
         fake.complete_first_move();
@@ -343,10 +349,11 @@ fn listing_names_stale_throttles_and_the_command_that_removes_them() {
         permanent(4, "1", "leader.replication.throttled.rate", "5"),
         permanent(2, "orders", "leader.replication.throttled.replicas", "*"),
     ]);
-    assert_eq!(
-        (list(&mut fake).as_str(), fake.throttles().len()),
-        ("no reassignment in progress", 2)
-    );
+    let stays = "the throttle rate of 5 B/s stays on broker 1, because all replicas of orders";
+    assert!(list(&mut fake).starts_with(&format!("no reassignment in progress\n{stays}")));
+    let cleanup = fake.start_command("reassign cancel").1.expect("it looks").poll(&mut fake);
+    assert!(cleanup.throttle_notice().is_some_and(|notice| notice.starts_with(stays)));
+    assert_eq!(fake.throttles().len(), 2);
 }
 
 #[test]
@@ -435,10 +442,9 @@ fn a_broker_that_is_down_at_the_end_is_named_for_it_keeps_its_throttle() {
     fake.complete_first_move();
     fake.brokers = 3;
     (0..3).for_each(|_| reassigner = reassigner.poll(&mut fake));
-    assert_eq!(
-        (&reassigner.outcome, reassigner.still_throttled_brokers()),
-        (&Some(ReassignmentOutcome::Done), &[BrokerId(4)][..])
-    );
+    assert_eq!(reassigner.outcome, Some(ReassignmentOutcome::Done));
+    let notice = reassigner.throttle_notice().expect("a notice");
+    assert!(notice.starts_with("broker 4 is down and keeps its throttle"), "{notice}");
 }
 
 #[test]
@@ -502,4 +508,94 @@ fn a_plan_moves_nothing_and_a_drain_moves_leaders_before_replica_batches() {
     let (_, rest) = fake.start_command("drain 1 --batch 1");
     assert_eq!((fake.moving().len(), rest.expect("three wait").progress().total), (1, 4));
     assert!(fake.partitions.iter().all(|(now, _)| now[0] == 2), "{:?}", fake.partitions);
+}
+
+/// The value of a list of throttled replicas of `orders`.
+fn throttled_replicas<'a>(fake: &'a FakeCluster, role: &str) -> Option<&'a str> {
+    let key = (2, "orders".to_owned(), format!("{role}.replication.throttled.replicas"));
+    fake.settings.get(&key).map(String::as_str)
+}
+
+#[test]
+fn a_repeated_command_waits_for_its_moves_and_sets_the_new_rate() {
+    for line in ["drain 2", "topic replicate orders 3", "reassign start orders-0 --to 1,3"] {
+        let mut fake = FakeCluster::new(3, 1);
+        drop(fake.start_command(&format!("{line} --throttle 20KB/s")));
+        let before = fake.partitions.clone();
+
+        let (text, rest) = fake.start_command(&format!("{line} --throttle 1MB/s"));
+        assert!(text.contains("1.0 MB/s replaces the 20.0 kB/s"), "{text}");
+        assert!(fake.throttles().contains(&"3 follower.replication.throttled.rate=1000000".into()));
+        assert_eq!(throttled_replicas(&fake, "follower"), Some("0:3"));
+        let reassigner = rest.expect("it waits").poll(&mut fake);
+        assert_eq!((&reassigner.outcome, &fake.partitions), (&None, &before));
+
+        fake.complete_first_move();
+        assert_eq!(reassigner.poll(&mut fake).outcome, Some(ReassignmentOutcome::Done));
+        assert_eq!(fake.throttles(), [""; 0]);
+    }
+}
+
+#[test]
+fn a_drain_fails_for_a_partition_that_moves_elsewhere_also_in_a_later_batch() {
+    let mut fake = FakeCluster::new(4, 3);
+    fake.start_command("reassign start orders-0 --to 4,2");
+    let (reason, rest) = expect_failure(&mut fake, "drain 2 --batch 1");
+    assert!(reason.contains("orders-0 is left alone, because it already moves"), "{reason}");
+
+    fake.start_command("reassign start orders-2 --to 4,2");
+    fake.partitions[1] = (fake.partitions[1].1.clone().expect("it moves"), None);
+    let reassigner = rest.expect("the others move").poll(&mut fake).poll(&mut fake);
+    let refused = "Refused: orders-2 has begun to move elsewhere.".to_owned();
+    assert_eq!(reassigner.outcome, Some(ReassignmentOutcome::Failed(refused)));
+    assert!([0, 2].iter().all(|index| fake.partitions[*index].1 == Some(vec![4, 2])));
+}
+
+#[test]
+fn a_drain_fails_only_for_a_leader_that_no_move_takes_away() {
+    let mut fake = FakeCluster::new(2, 1);
+    fake.partitions[0].0 = vec![1];
+    let (reason, _) = expect_failure(&mut fake, "drain 1 --leaders");
+    assert!(reason.contains("No other replica of orders-0 was elected"), "{reason}");
+
+    let (text, rest) = fake.start_command("drain 1");
+    assert!(text.starts_with("Broker 1 still leads 1 partition.") && rest.is_some(), "{text}");
+}
+
+#[test]
+fn a_move_beside_another_keeps_its_entries_and_ends_by_itself() {
+    let mut fake = FakeCluster::new(4, 2);
+    drop(fake.start_command("reassign start orders-1 --to 3,2 --throttle 20KB/s"));
+    let (_, rest) = fake.start_command("reassign start orders-0 --to 4,2 --throttle 20KB/s");
+    assert_eq!(throttled_replicas(&fake, "leader"), Some("0:1,0:2,1:1,1:2"));
+    assert_eq!(throttled_replicas(&fake, "follower"), Some("0:4,1:3"));
+
+    fake.complete_first_move();
+    let reassigner = rest.expect("it moves").poll(&mut fake);
+    assert_eq!((&reassigner.outcome, fake.elections), (&Some(ReassignmentOutcome::Done), 1));
+    let notice = reassigner.throttle_notice().expect("throttles stay");
+    assert!(notice.contains("still set on brokers 1,2,3,4, topic orders"), "{notice}");
+    assert!(!reassigner.is_done());
+
+    fake.complete_first_move();
+    assert!(reassigner.poll(&mut fake).is_done());
+    assert_eq!((fake.throttles().len(), fake.elections), (0, 1));
+}
+
+#[test]
+fn cancelling_a_partition_removes_its_entries_and_the_rates_with_the_last() {
+    let mut fake = FakeCluster::new(3, 2);
+    drop(fake.start_command("topic replicate orders 3 --throttle 20KB/s"));
+    let cancel = |fake: &mut FakeCluster, partition: &str| {
+        let mut cleanup = fake.start_command(&format!("reassign cancel {partition}")).1;
+        while let Some(unfinished) = cleanup.take_if(|cleanup| !cleanup.is_done()) {
+            cleanup = Some(unfinished.poll(fake));
+        }
+    };
+
+    cancel(&mut fake, "orders-0");
+    assert_eq!(throttled_replicas(&fake, "leader"), Some("1:1,1:2"));
+    assert_eq!((throttled_replicas(&fake, "follower"), fake.throttles().len()), (Some("1:3"), 8));
+    cancel(&mut fake, "orders-1");
+    assert_eq!(fake.throttles(), [""; 0]);
 }

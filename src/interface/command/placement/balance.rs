@@ -24,6 +24,14 @@ enum ReplicasOrLeaders {
     Leaders,
 }
 
+/// The brokers to drain.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Drain<'a> {
+    pub(super) brokers: &'a [BrokerId],
+    /// Whether they lose their replicas too, and not only their leaders.
+    pub(super) moves_replicas: bool,
+}
+
 /// The replicas or leaders on brokers: of each topic, and in total.
 #[derive(Debug, Default)]
 struct ReplicaCountsPerBroker {
@@ -57,6 +65,8 @@ pub(super) struct ReplicaBalancer<'a> {
     pub(super) allowed: BTreeSet<BrokerId>,
     /// The replicas of each partition.
     pub(super) assignments: Vec<Vec<BrokerId>>,
+    /// For each partition, whether balancing has to leave it as it is. Its replicas still count.
+    pub(super) frozen: Vec<bool>,
     /// The wanted number of replicas of each partition.
     replica_counts: Vec<usize>,
     /// The topic of each partition, and the partitions of each topic.
@@ -97,6 +107,7 @@ impl<'a> ReplicaBalancer<'a> {
             layout,
             allowed,
             assignments,
+            frozen: vec![false; current.len()],
             replica_counts,
             topic_of,
             topic_partitions,
@@ -183,8 +194,8 @@ impl<'a> ReplicaBalancer<'a> {
 
     /// Moves all replicas to the allowed brokers.
     pub(super) fn move_to_allowed_brokers(&mut self) {
-        for index in &mut self.assignments {
-            index.retain(|broker| self.allowed.contains(broker));
+        for (replicas, is_frozen) in self.assignments.iter_mut().zip(&self.frozen) {
+            replicas.retain(|broker| *is_frozen || self.allowed.contains(broker));
         }
         self.recount();
         for index in 0..self.assignments.len() {
@@ -195,14 +206,17 @@ impl<'a> ReplicaBalancer<'a> {
 
     /// The new replicas of a partition on drained brokers: remaining ones first, beginning with one
     /// that can lead at once. With too few other brokers, or if only leaders move, the drained
-    /// replicas stay.
+    /// replicas stay. So do those on other brokers that are down.
     pub(super) fn replicas_after_drain(
         &mut self,
         index: usize,
         current: &CurrentPartitionPlacement,
-        moves_replicas: bool,
+        drain: Drain<'_>,
         leader_counts: &mut CountPerBroker,
     ) -> Vec<BrokerId> {
+        let is_drained = |replica: &BrokerId| drain.brokers.contains(replica);
+        let is_dead = |replica: &&BrokerId| !is_drained(replica) && !self.allowed.contains(replica);
+        let dead: Vec<BrokerId> = current.replicas.iter().filter(is_dead).copied().collect();
         let (stay, remaining): (Vec<BrokerId>, Vec<BrokerId>) = current
             .replicas
             .iter()
@@ -212,27 +226,41 @@ impl<'a> ReplicaBalancer<'a> {
         let leads_on = current.replicas.first().is_some_and(|first| stay.contains(first));
         self.assignments[index] = [stay, remaining].concat();
 
-        if moves_replicas {
-            self.add_replicas(index, current.replicas.len());
+        if drain.moves_replicas {
+            self.add_replicas(index, current.replicas.len() - dead.len());
         }
 
+        // A preferred replica that is down leads again when it is back, unless the leader has to
+        // change now.
+        let preferred = current.replicas.first().filter(|first| dead.contains(first));
+        let leader = current.leader.filter(|leader| !is_drained(leader));
         let replicas = &mut self.assignments[index];
-        if leads_on {
+        if let Some((preferred, leader)) = preferred.zip(leader) {
+            replicas.insert(0, *preferred);
+            *leader_counts.entry(leader).or_default() += 1;
+        } else if leads_on {
             *leader_counts.entry(replicas[0]).or_default() += 1;
         } else {
             choose_preferred_leader(replicas, may_lead, leader_counts);
         }
 
-        let missing = current.replicas.len() - replicas.len();
-        let rest: Vec<BrokerId> =
+        let mut rest: Vec<BrokerId> =
             current.replicas.iter().copied().filter(|old| !replicas.contains(old)).collect();
-        replicas.extend(rest.into_iter().take(missing));
+        while replicas.len() + rest.len() > current.replicas.len()
+            && let Some(replaced) = rest.iter().rposition(is_drained)
+        {
+            rest.remove(replaced);
+        }
+        replicas.extend(rest);
         replicas.clone()
     }
 
     /// Separates replicas that share a rack while another rack has none.
     pub(super) fn spread_across_racks(&mut self) {
         for index in 0..self.assignments.len() {
+            if self.frozen[index] {
+                continue;
+            }
             for _ in 0..self.assignments[index].len() {
                 let crowded = self.assignments[index].iter().copied().filter(|broker| {
                     self.allowed.contains(broker)
@@ -378,7 +406,8 @@ impl<'a> ReplicaBalancer<'a> {
                     let replicas = &self.assignments[**index];
                     let would_share_rack = || self.is_rack_taken(**index, to, Some(from));
                     let shares_rack = || self.is_rack_taken(**index, from, Some(from));
-                    replicas.contains(&from)
+                    !self.frozen[**index]
+                        && replicas.contains(&from)
                         && !replicas.contains(&to)
                         && (!would_share_rack() || shares_rack())
                 };
@@ -427,6 +456,7 @@ impl ReplicaBalancer<'_> {
         {
             let led = self.topic_partitions[topic]
                 .iter()
+                .filter(|index| !self.frozen[**index])
                 .filter(|index| self.assignments[**index].first() == Some(&leader));
             for index in led {
                 let others = self.assignments[*index][1..]

@@ -3,24 +3,32 @@
 //!
 //! Invariants: as few replicas as possible move; if the assignment is already as requested, none
 //! does. A partition keeps its replication factor unless another one is requested. No two replicas
-//! of a partition are placed in one rack while there is a rack without any.
+//! of a partition are placed in one rack while there is a rack without any. A replica on a broker
+//! that is down stays unless its removal is requested. Only explicit replicas redirect a move in
+//! progress.
 //!
 //! Not here: requests to a cluster (`admin::reassignment`).
 
 mod balance;
 mod plan;
 #[cfg(test)]
+mod property_tests;
+#[cfg(test)]
 mod tests;
 
-pub use plan::{PartitionMove, ReassignmentPlan, format_kafka_reassign_flags};
+pub use plan::{
+    PartitionMove, ReassignmentPlan, THROTTLED_REPLICAS_BYTES_MAX, format_kafka_reassign_flags,
+    format_partition_names,
+};
 
 use crate::{
     BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand,
 };
-use balance::ReplicaBalancer;
+use balance::{Drain, ReplicaBalancer};
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 
 /// The present state of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,10 +37,35 @@ pub struct CurrentPartitionPlacement {
     pub partition: PartitionArg,
     /// The replicas after the current moves, the preferred leader first.
     pub replicas: Vec<BrokerId>,
+    /// The replicas that a move in progress adds. They are part of `replicas`.
+    pub adding: Vec<BrokerId>,
+    /// The replicas that a move in progress removes.
+    pub removing: Vec<BrokerId>,
     pub in_sync: Vec<BrokerId>,
     pub leader: Option<BrokerId>,
     /// The size of a replica, in bytes, if it is known.
     pub size_bytes: Option<u64>,
+}
+
+impl CurrentPartitionPlacement {
+    /// Whether a move is in progress.
+    pub fn is_moving(&self) -> bool {
+        !self.adding.is_empty() || !self.removing.is_empty()
+    }
+
+    /// The replicas without those that a move in progress adds, and with those that it removes.
+    pub fn original_replicas(&self) -> Vec<BrokerId> {
+        let staying = self.replicas.iter().filter(|broker| !self.adding.contains(broker));
+        self.removing.iter().chain(staying).copied().collect()
+    }
+
+    /// Whether the preferred replica is in sync, and another one leads.
+    fn has_other_leader(&self) -> bool {
+        let preferred = self.replicas.first();
+        self.leader.is_some()
+            && self.leader.as_ref() != preferred
+            && preferred.is_some_and(|preferred| self.in_sync.contains(preferred))
+    }
 }
 
 /// The running brokers and the current replica assignment, from which moves are planned.
@@ -110,6 +143,24 @@ pub enum PlacementError {
     Impossible(String),
 }
 
+/// What a goal means for one partition.
+enum Decision {
+    /// It gets these replicas. It may have them already, or be moving to them.
+    Assign(Vec<BrokerId>),
+    /// It is left alone, because its move in progress has another target.
+    MovesElsewhere,
+    /// It is left alone, because the rack of a broker that is down is unknown.
+    HasDeadBroker,
+}
+
+/// The partitions that a goal concerns.
+type Decisions<'a> = Vec<(&'a CurrentPartitionPlacement, Decision)>;
+
+/// Whether two lists hold the same brokers.
+pub fn same_brokers(one: &[BrokerId], other: &[BrokerId]) -> bool {
+    one.len() == other.len() && one.iter().all(|broker| other.contains(broker))
+}
+
 impl ClusterReplicaPlacement {
     fn topic_partitions(
         &self,
@@ -124,15 +175,16 @@ impl ClusterReplicaPlacement {
         }
     }
 
-    /// The moves to a wanted assignment, if any.
+    /// The plan that reaches a wanted assignment.
     ///
     /// # Errors
     /// Why it is impossible.
-    pub fn plan_moves(
+    pub fn plan(
         &self,
         goal: &ReassignmentGoal<'_>,
-    ) -> Result<Vec<PartitionMove>, PlacementError> {
-        let placed: Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)> = match goal {
+        options: &ReassignOptions,
+    ) -> Result<ReassignmentPlan, PlacementError> {
+        let decisions = match goal {
             ReassignmentGoal::Spread { topics, over } => {
                 self.plan_even_spread(topics, over.as_deref())?
             }
@@ -142,40 +194,73 @@ impl ClusterReplicaPlacement {
             ReassignmentGoal::ReplicationFactor { topic, count } => {
                 self.plan_replication_factor(topic, *count)?
             }
-            ReassignmentGoal::Explicit { partitions, to } => {
-                let holds = |id: &BrokerId| {
-                    self.partitions.iter().any(|placed| placed.replicas.contains(id))
-                };
-                if let Some(unknown) =
-                    to.iter().find(|id| !self.brokers.contains_key(id) && !holds(id))
-                {
-                    return Err(PlacementError::Impossible(format!(
-                        "there is no broker {unknown}"
-                    )));
-                }
-                if let Some((_, twice)) =
-                    to.iter().enumerate().find(|(index, id)| to[..*index].contains(id))
-                {
-                    return Err(PlacementError::Impossible(format!(
-                        "broker {twice} is named twice, but can have only one replica of a partition"
-                    )));
-                }
-
-                partitions
-                    .iter()
-                    .map(|named| {
-                        let found =
-                            self.partitions.iter().find(|placed| placed.partition == *named);
-                        found
-                            .map(|placed| (placed, to.clone()))
-                            .ok_or_else(|| PlacementError::UnknownPartition(named.clone()))
-                    })
-                    .collect::<Result<_, _>>()?
-            }
+            ReassignmentGoal::Explicit { partitions, to } => self.plan_explicit(partitions, to)?,
         };
 
-        let moves = placed.into_iter().filter(|(current, to)| current.replicas != *to);
-        Ok(moves.map(|(current, to)| PartitionMove { current: current.clone(), to }).collect())
+        let is_elected = |current: &CurrentPartitionPlacement| match goal {
+            ReassignmentGoal::Spread { over, .. } => over.is_none(),
+            ReassignmentGoal::Drain { brokers, .. } => {
+                current.leader.is_some_and(|leader| brokers.contains(&leader))
+            }
+            _ => false,
+        };
+        let mut plan = ReassignmentPlan {
+            may_redirect: matches!(goal, ReassignmentGoal::Explicit { .. }),
+            ..ReassignmentPlan::default()
+        };
+        for (current, decision) in decisions {
+            let name = || current.partition.clone();
+            match decision {
+                Decision::Assign(to) => {
+                    if current.has_other_leader() && is_elected(current) {
+                        plan.elections.push(name());
+                    }
+                    if current.replicas != to || current.is_moving() {
+                        plan.moves.push(PartitionMove { current: current.clone(), to });
+                    }
+                }
+                Decision::MovesElsewhere => plan.moving_elsewhere.push(name()),
+                Decision::HasDeadBroker => plan.on_dead_brokers.push(name()),
+            }
+        }
+        Ok(plan.with_options(options).with_detected_obstacles(self))
+    }
+
+    /// Fails for a broker that neither runs nor has a replica.
+    fn require_known(&self, brokers: &[BrokerId]) -> Result<(), PlacementError> {
+        let holds = |id: &BrokerId| {
+            let mut all = self.partitions.iter();
+            all.any(|placed| placed.replicas.contains(id) || placed.removing.contains(id))
+        };
+        match brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
+            Some(unknown) => {
+                Err(PlacementError::Impossible(format!("there is no broker {unknown}")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn plan_explicit(
+        &self,
+        partitions: &[PartitionArg],
+        to: &[BrokerId],
+    ) -> Result<Decisions<'_>, PlacementError> {
+        self.require_known(to)?;
+        if let Some((_, twice)) =
+            to.iter().enumerate().find(|(index, id)| to[..*index].contains(id))
+        {
+            return Err(PlacementError::Impossible(format!(
+                "broker {twice} is named twice, but can have only one replica of a partition"
+            )));
+        }
+
+        let assign = |named: &PartitionArg| {
+            let found = self.partitions.iter().find(|placed| placed.partition == *named);
+            found
+                .map(|placed| (placed, Decision::Assign(to.to_vec())))
+                .ok_or_else(|| PlacementError::UnknownPartition(named.clone()))
+        };
+        partitions.iter().map(assign).collect()
     }
 
     /// The replicas of each partition of `topics` after an even spread over the brokers of `over`.
@@ -184,7 +269,7 @@ impl ClusterReplicaPlacement {
         &self,
         topics: &[String],
         over: Option<&[BrokerId]>,
-    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, PlacementError> {
+    ) -> Result<Decisions<'_>, PlacementError> {
         let mut current: Vec<&CurrentPartitionPlacement> = Vec::new();
         for name in topics {
             current.extend(self.topic_partitions(name)?);
@@ -216,12 +301,45 @@ impl ClusterReplicaPlacement {
                     "{topic} has {replicas} of each partition: {brokers} cannot hold them"
                 )));
             }
-            balancer.move_to_allowed_brokers();
         }
 
-        balancer.spread_across_racks();
-        balancer.balance();
-        Ok(current.into_iter().zip(balancer.assignments).collect())
+        let has_racks = self.brokers.values().any(Option::is_some);
+        let has_unknown_rack = |placed: &CurrentPartitionPlacement| {
+            let stays = |broker: &&BrokerId| over.is_none_or(|over| over.contains(broker));
+            has_racks
+                && placed.replicas.iter().filter(stays).any(|id| !self.brokers.contains_key(id))
+        };
+        let unknown_racks = Vec::from_iter(current.iter().map(|placed| has_unknown_rack(placed)));
+        let is_moving = Vec::from_iter(current.iter().map(|placed| placed.is_moving()));
+        let mut spread = |frozen: &[bool]| {
+            balancer.frozen = frozen.to_vec();
+            if over.is_some() {
+                balancer.move_to_allowed_brokers();
+            }
+            iter::zip(&mut balancer.frozen, &unknown_racks).for_each(|(one, more)| *one |= more);
+            balancer.spread_across_racks();
+            balancer.balance();
+            balancer.assignments.clone()
+        };
+
+        // The other partitions are placed around the moves in progress. Such a move has another
+        // target only if the result can still be improved by changing it.
+        let assignments = spread(&is_moving);
+        let ideal = is_moving.contains(&true).then(|| spread(&vec![false; current.len()]));
+
+        let decide = |(index, to): (usize, Vec<BrokerId>)| {
+            let placed = current[index];
+            let is_ideal = ideal.as_ref().is_none_or(|ideal| same_brokers(&ideal[index], &to));
+            let decision = if placed.is_moving() && !is_ideal {
+                Decision::MovesElsewhere
+            } else if unknown_racks[index] && to == placed.replicas {
+                Decision::HasDeadBroker
+            } else {
+                Decision::Assign(to)
+            };
+            (placed, decision)
+        };
+        Ok(assignments.into_iter().enumerate().map(decide).collect())
     }
 
     /// The new replicas of each partition on the drained `brokers`. The remaining replicas come
@@ -230,14 +348,8 @@ impl ClusterReplicaPlacement {
         &self,
         brokers: &[BrokerId],
         only_leaders: bool,
-    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, PlacementError> {
-        let holds =
-            |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
-        if let Some(unknown) =
-            brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id))
-        {
-            return Err(PlacementError::Impossible(format!("there is no broker {unknown}")));
-        }
+    ) -> Result<Decisions<'_>, PlacementError> {
+        self.require_known(brokers)?;
 
         let others: BTreeSet<BrokerId> =
             self.brokers.keys().copied().filter(|id| !brokers.contains(id)).collect();
@@ -250,7 +362,7 @@ impl ClusterReplicaPlacement {
         let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
         let mut balancer = ReplicaBalancer::new(self, &all, others);
         let is_touched = |placed: &CurrentPartitionPlacement| {
-            placed.replicas.iter().any(|replica| brokers.contains(replica))
+            placed.replicas.iter().chain(&placed.removing).any(|replica| brokers.contains(replica))
         };
 
         let mut leader_counts = BTreeMap::new();
@@ -260,28 +372,33 @@ impl ClusterReplicaPlacement {
             *leader_counts.entry(leader).or_default() += 1;
         }
 
-        let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
-        Ok(touched
-            .into_iter()
-            .map(|index| {
-                (
-                    all[index],
-                    balancer.replicas_after_drain(
-                        index,
-                        all[index],
-                        !only_leaders,
-                        &mut leader_counts,
-                    ),
-                )
-            })
-            .collect())
+        let mut decisions = Decisions::new();
+        for (index, current) in all.iter().copied().enumerate().filter(|(_, one)| is_touched(one)) {
+            let drain = Drain { brokers, moves_replicas: !only_leaders };
+            let to = balancer.replicas_after_drain(index, current, drain, &mut leader_counts);
+
+            // The order of a move in progress matters only if it makes a drained broker the leader.
+            let is_on_course = || {
+                let is_drained_first = |replicas: &[BrokerId]| brokers.contains(&replicas[0]);
+                same_brokers(&to, &current.replicas)
+                    && (is_drained_first(&to) || !is_drained_first(&current.replicas))
+            };
+            if !current.is_moving() {
+                decisions.push((current, Decision::Assign(to)));
+            } else if !is_on_course() {
+                decisions.push((current, Decision::MovesElsewhere));
+            } else if !only_leaders {
+                decisions.push((current, Decision::Assign(current.replicas.clone())));
+            }
+        }
+        Ok(decisions)
     }
 
     fn plan_replication_factor(
         &self,
         topic: &str,
         wanted: usize,
-    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, PlacementError> {
+    ) -> Result<Decisions<'_>, PlacementError> {
         self.topic_partitions(topic)?;
 
         let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
@@ -291,6 +408,15 @@ impl ClusterReplicaPlacement {
         for (index, current) in
             all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic)
         {
+            if current.is_moving() {
+                if current.replicas.len() != wanted {
+                    placed.push((*current, Decision::MovesElsewhere));
+                } else if current.original_replicas().len() != wanted {
+                    placed.push((*current, Decision::Assign(current.replicas.clone())));
+                }
+                continue;
+            }
+
             balancer.add_replicas(index, wanted);
             if balancer.assignments[index].len() < wanted {
                 let replicas = format_counted_noun(wanted, "replica");
@@ -302,7 +428,7 @@ impl ClusterReplicaPlacement {
             }
 
             balancer.remove_replicas(index, current, wanted);
-            placed.push((*current, balancer.assignments[index].clone()));
+            placed.push((*current, Decision::Assign(balancer.assignments[index].clone())));
         }
         Ok(placed)
     }

@@ -10,13 +10,15 @@ use kafkarium_base::format::format_bytes;
 use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The rate of an estimate without a throttle, in bytes per second: half the rate of a hard disk,
 /// or of a network with one gigabit per second.
 const DEFAULT_RATE: u64 = 50_000_000;
 /// The most partitions that a sentence names.
 const NAMES_MAX: usize = 3;
+/// The size limit of a topic's list of throttled replicas: that of a string in Kafka's protocol.
+pub const THROTTLED_REPLICAS_BYTES_MAX: usize = i16::MAX as usize;
 
 /// A change of a partition's replicas or leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +32,18 @@ pub struct PartitionMove {
 impl PartitionMove {
     /// The brokers that get a new replica.
     pub fn added_replicas(&self) -> impl Iterator<Item = BrokerId> + '_ {
-        self.to.iter().copied().filter(|broker| !self.current.replicas.contains(broker))
+        let original = self.current.original_replicas();
+        self.to.iter().copied().filter(move |broker| !original.contains(broker))
+    }
+
+    /// The entries that throttle it in the lists of its topic: the present replicas as leaders, and
+    /// the new ones as followers.
+    pub fn throttled_replicas(&self) -> [Vec<String>; 2] {
+        let entry = |broker| format!("{}:{broker}", self.current.partition.partition);
+        [
+            self.current.original_replicas().into_iter().map(entry).collect(),
+            self.added_replicas().map(entry).collect(),
+        ]
     }
 
     /// The broker from which it is copied.
@@ -40,9 +53,9 @@ impl PartitionMove {
 }
 
 /// The moves of a reassignment, with their throttle and batch size.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReassignmentPlan {
-    /// The moves, in their order.
+    /// The moves, in their order. Those that are in progress already are only waited for.
     pub moves: Vec<PartitionMove>,
     /// The most that a broker may send and receive for them, in bytes per second.
     pub throttle: Option<u64>,
@@ -50,33 +63,66 @@ pub struct ReassignmentPlan {
     pub batch_size: usize,
     /// What prevents copying, a sentence each.
     pub obstacles: Vec<String>,
+    /// Partitions whose preferred replica is elected at the start.
+    pub elections: Vec<PartitionArg>,
+    /// Partitions that are left alone, because their moves in progress have other targets.
+    pub moving_elsewhere: Vec<PartitionArg>,
+    /// Partitions that are left alone, because the rack of a broker that is down is unknown.
+    pub on_dead_brokers: Vec<PartitionArg>,
+    /// Whether its moves replace moves in progress that have other targets.
+    pub may_redirect: bool,
+    /// The rate of moves in progress that `throttle` replaces, in bytes per second.
+    pub replaced_rate: Option<u64>,
 }
 
 /// `orders-0, orders-1`, `orders-0, orders-1, orders-2 and 4 more`.
-fn format_partition_names(names: &[String]) -> String {
-    match names.len().checked_sub(NAMES_MAX) {
-        None | Some(0) => names.join(", "),
-        Some(more) => format!("{} and {more} more", names[..NAMES_MAX].join(", ")),
+pub fn format_partition_names(names: &[impl ToString]) -> String {
+    let shown = Vec::from_iter(names.iter().take(NAMES_MAX).map(ToString::to_string)).join(", ");
+    match names.len().saturating_sub(NAMES_MAX) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
     }
 }
 
 impl ReassignmentPlan {
-    /// A plan with the options of a command.
-    pub fn new(moves: Vec<PartitionMove>, options: &ReassignOptions) -> ReassignmentPlan {
-        let batch_size = options
+    /// The same plan with the options of a command.
+    pub(super) fn with_options(self, options: &ReassignOptions) -> ReassignmentPlan {
+        let requested = options
             .batch
             .map_or(usize::MAX, |batch_size| usize::try_from(batch_size).unwrap_or(usize::MAX));
+        let throttle = options.throttle.map(|rate| rate.0.0);
+        let limit = throttle.and_then(|_| self.throttled_batch_size_max());
         ReassignmentPlan {
-            moves,
-            throttle: options.throttle.map(|rate| rate.0.0),
-            batch_size,
-            obstacles: Vec::new(),
+            throttle,
+            batch_size: requested.min(limit.unwrap_or(usize::MAX)),
+            ..self
         }
+    }
+
+    /// The most moves at once whose entries fit into the lists of throttled replicas; `None` if all
+    /// do.
+    fn throttled_batch_size_max(&self) -> Option<usize> {
+        let mut bytes_by_topic = BTreeMap::<&str, usize>::new();
+        let mut widest = 1;
+        for planned in &self.moves {
+            let lists = planned.throttled_replicas().map(|entries| entries.join(",").len() + 1);
+            let bytes = lists[0].max(lists[1]);
+            *bytes_by_topic.entry(&planned.current.partition.topic).or_default() += bytes;
+            widest = widest.max(bytes);
+        }
+
+        // The other half of a list is left to the moves of others.
+        let is_too_long =
+            bytes_by_topic.values().any(|bytes| *bytes > THROTTLED_REPLICAS_BYTES_MAX);
+        is_too_long.then(|| (THROTTLED_REPLICAS_BYTES_MAX / 2 / widest).max(1))
     }
 
     /// The same plan with its obstacles: new replicas on brokers that are down, and partitions
     /// without a leader.
-    pub fn with_detected_obstacles(self, layout: &ClusterReplicaPlacement) -> ReassignmentPlan {
+    pub(super) fn with_detected_obstacles(
+        self,
+        layout: &ClusterReplicaPlacement,
+    ) -> ReassignmentPlan {
         let mut absent = BTreeMap::<BrokerId, usize>::new();
         for broker in self
             .moves
@@ -210,11 +256,64 @@ impl ReassignmentPlan {
         })
     }
 
+    /// The partitions that are left alone and the rate that is replaced, a sentence each.
+    pub fn notes(&self) -> Vec<String> {
+        let left_alone = |names: &[PartitionArg], why_one: &str, why_several: &str| {
+            let (verb, why) = match names.len() {
+                0 => return None,
+                1 => ("is", why_one),
+                _ => ("are", why_several),
+            };
+            Some(format!("{} {verb} left alone, because {why}.", format_partition_names(names)))
+        };
+        let moving = left_alone(
+            &self.moving_elsewhere,
+            "it already moves elsewhere",
+            "they already move elsewhere",
+        );
+        let dead = left_alone(
+            &self.on_dead_brokers,
+            "one of its brokers is down, and its rack is unknown",
+            "each has a broker that is down, and whose rack is unknown",
+        );
+        let rate = self.replaced_rate.zip(self.throttle).map(|(old, new)| {
+            format!(
+                "A broker has one rate for all moves, so {}/s replaces the {}/s of the moves in \
+                 progress.",
+                format_bytes(new),
+                format_bytes(old)
+            )
+        });
+        [moving, dead, rate].into_iter().flatten().collect()
+    }
+
+    /// The leaders that change without a move, in a sentence.
+    pub fn describe_elections(&self) -> Option<String> {
+        let moved = BTreeSet::from_iter(self.moves.iter().map(|one| &one.current.partition));
+        let names = Vec::from_iter(self.elections.iter().filter(|name| !moved.contains(name)));
+        (!names.is_empty()).then(|| {
+            format!(
+                "The preferred replica becomes the leader of {}.",
+                format_partition_names(&names)
+            )
+        })
+    }
+
+    /// Whether it has left a partition alone.
+    pub fn is_partial(&self) -> bool {
+        !self.moving_elsewhere.is_empty() || !self.on_dead_brokers.is_empty()
+    }
+
     /// The effects of the moves, a sentence each: size, duration, and partitions with fewer in-sync
     /// replicas.
     pub fn summary(&self) -> Vec<String> {
+        let elections = self.describe_elections();
         if self.moves.is_empty() {
-            return vec!["Nothing has to move.".to_owned()];
+            let first = match elections {
+                None if !self.is_partial() => "Nothing has to move.",
+                _ => "No replica moves.",
+            };
+            return [first.to_owned()].into_iter().chain(elections).chain(self.notes()).collect();
         }
 
         let short = self.under_replicated_partitions();
@@ -235,7 +334,11 @@ impl ReassignmentPlan {
         let sentences = [Some(self.describe_size()), self.describe_duration(), Some(meanwhile)]
             .into_iter()
             .flatten();
-        sentences.chain(self.obstacles.iter().cloned()).collect()
+        sentences
+            .chain(elections)
+            .chain(self.obstacles.iter().cloned())
+            .chain(self.notes())
+            .collect()
     }
 
     /// The output of `--dry-run`: sentences, then a line per partition.
@@ -258,7 +361,7 @@ impl ReassignmentPlan {
         let moves = self.moves.iter().map(|planned| {
             json!({
                 "partition": planned.current.partition.to_string(),
-                "from": ids(&planned.current.replicas),
+                "from": ids(&planned.current.original_replicas()),
                 "to": ids(&planned.to),
                 "bytes": planned.current.size_bytes,
             })
@@ -267,14 +370,26 @@ impl ReassignmentPlan {
             json!({"partition": partition.to_string(), "in_sync": in_sync, "replicas": wanted})
         });
 
-        json!({
+        let mut data = json!({
             "moves": moves.collect::<Vec<_>>(),
             "bytes": self.bytes_to_copy(),
             "throttle": self.throttle,
             "takes_ms": self.estimated_duration_ms(self.throttle.unwrap_or(DEFAULT_RATE)),
             "short": short.collect::<Vec<_>>(),
             "reassignment": reassignment_json(&self.moves),
-        })
+        });
+        self.add_partitions_to_json(&mut data);
+        data
+    }
+
+    /// Adds `elections` and `skipped` to a JSON object, if they have partitions.
+    pub fn add_partitions_to_json(&self, data: &mut Value) {
+        let skipped = [&self.moving_elsewhere[..], &self.on_dead_brokers].concat();
+        for (key, names) in [("elections", &self.elections), ("skipped", &skipped)] {
+            if !names.is_empty() {
+                data[key] = names.iter().map(ToString::to_string).collect();
+            }
+        }
     }
 }
 
@@ -302,9 +417,17 @@ fn describe_move(planned: &PartitionMove) -> String {
         (1, Some(size)) => format_bytes(size),
         (copies, Some(size)) => format!("{copies} × {}", format_bytes(size)),
     };
-    let from = join_ids(&planned.current.replicas);
+    let current = &planned.current;
+    let from = join_ids(&current.original_replicas());
     let to = join_ids(&planned.to);
-    format!("{} · replicas {from} → {to} · {size}", planned.current.partition)
+    let state = if !current.is_moving() {
+        String::new()
+    } else if current.replicas == planned.to {
+        " · in progress".to_owned()
+    } else {
+        format!(" · replaces its move to {}", join_ids(&current.replicas))
+    };
+    format!("{} · replicas {from} → {to} · {size}{state}", current.partition)
 }
 
 /// Moves as a file for `kafka-reassign-partitions.sh`.

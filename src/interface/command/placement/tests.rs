@@ -21,6 +21,8 @@ fn placed(
     CurrentPartitionPlacement {
         partition,
         replicas,
+        adding: Vec::new(),
+        removing: Vec::new(),
         leader: in_sync.first().copied(),
         in_sync,
         size_bytes: Some(1_000_000),
@@ -35,11 +37,14 @@ fn layout(racks: &str, partitions: Vec<CurrentPartitionPlacement>) -> ClusterRep
     ClusterReplicaPlacement { brokers: brokers.collect(), partitions }
 }
 
-fn plan(layout: &ClusterReplicaPlacement, line: &str) -> Result<Vec<PartitionMove>, String> {
+fn whole_plan(layout: &ClusterReplicaPlacement, line: &str) -> Result<ReassignmentPlan, String> {
     let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-    layout
-        .plan_moves(&ReassignmentGoal::from_command(&command).expect("it moves").0)
-        .map_err(|error| error.to_string())
+    let (goal, options) = ReassignmentGoal::from_command(&command).expect("it moves");
+    layout.plan(&goal, options).map_err(|error| error.to_string())
+}
+
+fn plan(layout: &ClusterReplicaPlacement, line: &str) -> Result<Vec<PartitionMove>, String> {
+    whole_plan(layout, line).map(|plan| plan.moves)
 }
 
 /// The cluster after these moves.
@@ -234,11 +239,7 @@ fn a_plan_reports_its_cost() {
     let all: Vec<CurrentPartitionPlacement> =
         (0..4).map(|number| placed("orders", number, &[1, 2], &[1, 2])).collect();
     let four = layout("   ", [all, vec![placed("pay", 0, &[1, 2], &[1])]].concat());
-    let plan_for = |line: &str| {
-        let command = parse_line(line).expect("a command");
-        let (goal, moving) = ReassignmentGoal::from_command(&command).expect("it moves");
-        ReassignmentPlan::new(four.plan_moves(&goal).expect("a plan"), moving)
-    };
+    let plan_for = |line: &str| whole_plan(&four, line).expect("a plan");
     let plan = plan_for("drain 2 --throttle 1MB/s --batch 2");
     assert_eq!((plan.new_replica_count(), plan.bytes_to_copy()), (5, Some(5_000_000)));
     // Three batches: two at once, all to broker 3.
@@ -265,4 +266,76 @@ fn a_plan_reports_its_cost() {
     unknown.moves[0].current.size_bytes = None;
     assert_eq!((unknown.bytes_to_copy(), unknown.estimated_duration_ms(1)), (None, None));
     assert_eq!(plan_for("reassign start orders-0 --to 1,2").to_text(), "Nothing has to move.");
+}
+
+/// A partition of `orders` whose move from some replicas to others is in progress.
+fn moving(number: i32, from: &[i32], to: &[i32]) -> CurrentPartitionPlacement {
+    let only_in = |one: &[i32], other: &[i32]| {
+        one.iter().filter(|id| !other.contains(id)).map(|id| BrokerId(*id)).collect()
+    };
+    CurrentPartitionPlacement {
+        adding: only_in(to, from),
+        removing: only_in(from, to),
+        ..placed("orders", number, to, from)
+    }
+}
+
+#[test]
+fn a_drain_keeps_the_replica_of_a_broker_that_is_down() {
+    let to = |replicas: &[i32], in_sync: &[i32], line: &str| {
+        let cluster = layout("   ", vec![placed("orders", 0, replicas, in_sync)]);
+        plan(&cluster, line).expect("a plan").pop().map(|planned| planned.to)
+    };
+    assert_eq!(to(&[1, 9], &[1], "drain 1"), Some(ids(&[2, 9])));
+    assert_eq!(to(&[1, 9], &[1], "drain 1 --leaders"), None);
+    assert_eq!(to(&[1, 9], &[1], "drain 9"), Some(ids(&[1, 2])), "a dead broker can be drained");
+    assert_eq!(to(&[9, 1, 2], &[1, 2], "drain 2"), Some(ids(&[9, 1, 3])), "9 stays preferred");
+    assert_eq!(to(&[9, 1, 2], &[1, 2], "drain 1"), Some(ids(&[2, 3, 9])), "2 can lead at once");
+}
+
+#[test]
+fn a_move_in_progress_is_waited_for_or_named() {
+    let cluster = layout("    ", vec![moving(0, &[1, 2], &[1, 3])]);
+    let plan_for = |line: &str| whole_plan(&cluster, line).expect("a plan");
+
+    for line in ["drain 2", "spread", "reassign start orders-0 --to 1,3"] {
+        let text = plan_for(line).to_text();
+        assert!(text.contains("orders-0 · replicas 2,1 → 1,3 · 1.0 MB · in progress"), "{text}");
+    }
+    for line in ["drain 3", "drain 1", "topic replicate orders 3", "reassign topic orders --to 2,4"]
+    {
+        assert_eq!(
+            plan_for(line).to_text(),
+            "No replica moves.\norders-0 is left alone, because it already moves elsewhere.",
+            "{line}"
+        );
+    }
+    for line in ["drain 2 --leaders", "topic replicate orders 2"] {
+        assert_eq!(plan_for(line).to_text(), "Nothing has to move.", "{line}");
+    }
+    let redirected = plan_for("reassign start orders-0 --to 1,4").to_text();
+    assert!(redirected.contains("replaces its move to 1,3"), "{redirected}");
+}
+
+#[test]
+fn a_plan_names_the_leaders_that_change_without_a_move() {
+    let cluster = layout("  ", vec![placed("orders", 0, &[1, 2], &[2, 1])]);
+    for line in ["spread", "drain 2 --leaders"] {
+        assert_eq!(
+            whole_plan(&cluster, line).expect("a plan").to_text(),
+            "No replica moves.\nThe preferred replica becomes the leader of orders-0."
+        );
+    }
+}
+
+#[test]
+fn a_throttled_batch_fits_into_the_list_of_its_topic() {
+    let batch_size = |partitions: i32, line: &str| {
+        let all = (0..partitions).map(|number| placed("orders", number, &[1, 2], &[1, 2]));
+        whole_plan(&layout("   ", all.collect()), line).expect("a plan").batch_size
+    };
+    assert_eq!(batch_size(2_000, "drain 1 --throttle 1MB/s"), usize::MAX);
+    assert_eq!(batch_size(3_000, "drain 1"), usize::MAX);
+    assert_eq!(batch_size(3_000, "drain 1 --throttle 1MB/s"), 1_170);
+    assert_eq!(batch_size(3_000, "drain 1 --throttle 1MB/s --batch 10"), 10);
 }

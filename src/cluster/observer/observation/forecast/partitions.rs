@@ -8,7 +8,7 @@ use super::{
 };
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::placement::{
-    ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
+    ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal,
 };
 use kafkarium_command::values::{PartitionArg, join_ids};
 use kafkarium_command::{Command, TopicCommand, resolve_selector};
@@ -259,7 +259,9 @@ impl Forecaster<'_> {
                     partition: partition.name.partition,
                 },
                 replicas: state.replicas.iter().filter(stays).copied().collect(),
-                in_sync: state.isr.iter().filter(stays).copied().collect(),
+                adding: state.adding.to_vec(),
+                removing: state.removing.to_vec(),
+                in_sync: state.isr.to_vec(),
                 leader,
                 // A size of 0 for a log with records means that the size is not known.
                 size_bytes: leader_report
@@ -301,9 +303,8 @@ impl Forecaster<'_> {
         };
         let (request, moving) = ReassignmentGoal::from_command(&command)?;
 
-        let placement = self.cluster_placement();
-        let plan = match placement.plan_moves(&request) {
-            Ok(moves) => ReassignmentPlan::new(moves, moving).with_detected_obstacles(&placement),
+        let plan = match self.cluster_placement().plan(&request, moving) {
+            Ok(plan) => plan,
             Err(error) => return rejection_effect(&error.to_string()),
         };
 
