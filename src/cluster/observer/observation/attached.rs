@@ -6,9 +6,10 @@
 //! Not here: the requests (`cluster/attached`).
 
 use super::clients::ClientReader;
+use super::event_ring::NewClusterEvent;
 use super::partitions::detail_view::PartitionDetailReader;
 use super::partitions::partition::ObservedPartition;
-use super::{HostEventDescription, ObservedClusterInfo, Observer, PolledBrokerStatus};
+use super::{ObservedClusterInfo, Observer, PolledBrokerStatus};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{CausalEventId, PartitionElectionReason, QuorumNodeStatus};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -109,27 +110,35 @@ impl Observer {
                 reason,
                 PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader
             );
-            was_clean.then(|| {
+            if was_clean {
                 *reason = PartitionElectionReason::Unclean;
-                (partition.name.clone(), election.event)
-            })
+            }
+            Some((partition.name.clone(), election.event, was_clean))
         };
 
-        if let Some((name, election)) = self.update_partition(id, revise) {
+        if let Some((name, election, was_clean)) = self.update_partition(id, revise) {
             let text = format!(
-                "{name} led by {leader}, elected out of sync: its log ends at {}, below the high \
-                 watermark {}",
+                "{name} has lost records: {leader} was elected out of sync, and its log ends at {}, \
+                 below the high watermark {}",
                 lost.start, lost.end
             );
-            self.record_host_event(HostEventDescription {
-                kind: TimelineEventKind::LeaderElected,
+            let at_ms = self.timeline.now_ms();
+            let events = self.timeline.events_mut();
+            let event = events.allocate_host_event_id();
+            events.add_or_merge(NewClusterEvent {
+                event,
+                cause: Some(election),
+                at_ms,
+                kind: TimelineEventKind::RecordsLost,
                 text,
                 broker: Some(leader),
-                cause: Some(election),
+                partition: Some((id, name)),
                 is_ongoing: false,
             });
-            self.brokers.record_unclean_election();
-            self.elections.recount_as_unclean();
+            if was_clean {
+                self.brokers.record_unclean_election();
+                self.elections.recount_as_unclean();
+            }
         }
 
         self.elections.record_loss(id, leader, lost, self.timeline.now_ms());
