@@ -190,7 +190,6 @@ fn predicate_results_name_the_observed_value() {
                 generation,
                 lag,
                 uncommitted: Vec::new(),
-                is_lag_lower_bound: false,
                 committed,
                 is_share_group,
                 share_stats,

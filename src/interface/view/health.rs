@@ -61,6 +61,8 @@ pub struct HealthSummary {
     pub blocked_move: Option<BlockedMove>,
     /// The controller has decided on leaders, and the metadata does not have that yet.
     pub has_uncommitted_elections: bool,
+    /// The logs have not been checked for lost records since the last election.
+    pub has_unaudited_election: bool,
     /// No broker answers clients. One that is stopped during its start has never done so.
     pub lacks_serving_broker: bool,
     /// There are no topics yet.

@@ -207,6 +207,7 @@ pub(super) fn failover_headline(
     let is_lossless = outage.is_clean
         && leaderless.is_none()
         && view.host.attached.is_none()
+        && !view.health.has_unaudited_election
         && view.health.lost.is_none();
     let further: Vec<HeadlineSpan> = match leaderless {
         Some(leaderless) => {

@@ -345,6 +345,7 @@ impl<'a> HealthReader<'a> {
             stale_leader: self.stale_leader(),
             blocked_move: self.blocked_move(),
             has_uncommitted_elections: !self.elections.uncommitted().is_empty(),
+            has_unaudited_election: self.elections.has_unaudited,
             lacks_serving_broker: !self.brokers.has_serving_broker(),
             no_topics: self.image.topics.is_empty(),
         }

@@ -91,7 +91,7 @@ pub use diagnosis::ClusterDiagnosisReport;
 pub use host_info::ObservedClusterInfo;
 pub use io_anomalies::HostDelays;
 pub use kafkarium_view::ClusterTime;
-pub use partitions::elections::{CommittedEpochs, CommittedLog};
+pub use partitions::commits::{CommittedEpochs, CommittedLog};
 pub use queries::has_outdated_isr;
 pub use recording::{file, recorder};
 pub use timeline::HostEventDescription;

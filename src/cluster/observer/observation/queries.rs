@@ -323,7 +323,7 @@ impl ClusterPredicateValueSource for Observer {
         self.coordinators
             .groups()
             .find_uncommitted(group, &self.partitions, self.clients.traffic())
-            .apply_to(&mut stats, true);
+            .apply_to(&mut stats);
         if stats.is_share_group && !self.host.is_attached() {
             self.add_share_lag(group, &mut stats);
         }

@@ -257,7 +257,6 @@ pub struct GroupPredicateValues {
     /// The subscribed partitions with records that the lag leaves out, which makes it a lower
     /// bound. They have no committed offset, or for a share group no report.
     pub uncommitted: Vec<PartitionArg>,
-    pub is_lag_lower_bound: bool,
     pub committed: Vec<(PartitionArg, i64)>,
     pub is_share_group: bool,
     /// How many records are in which state, if it is a share group that has read some.

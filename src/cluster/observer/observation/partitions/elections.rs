@@ -4,7 +4,6 @@
 //! Not here: the leader of a partition (`partition`).
 
 use super::ObservedPartitions;
-pub use super::commits::{CommittedEpochs, CommittedLog};
 use super::failover_counts::{count_election, count_isr_change};
 use kafkarium_engine::observe::{PartitionElectionReason, ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
@@ -49,8 +48,9 @@ impl ObservedElections {
     /// From the fields of a recording.
     pub(crate) fn restore(
         unclean: BTreeMap<PartitionId, ObservedUncleanElection>,
+        has_unaudited: bool,
     ) -> ObservedElections {
-        ObservedElections { unclean, ..ObservedElections::default() }
+        ObservedElections { unclean, has_unaudited, ..ObservedElections::default() }
     }
 
     /// A copy without the uncommitted elections, which only later metadata can confirm.

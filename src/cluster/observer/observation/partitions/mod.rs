@@ -8,7 +8,7 @@
 //!
 //! Not here: events and their causes (`events`).
 
-mod commits;
+pub(super) mod commits;
 pub(super) mod detail;
 pub(super) mod detail_view;
 pub(super) mod elections;

@@ -99,6 +99,8 @@ struct StoredState<'a> {
     disk_losses: Cow<'a, ObservedDiskRecordLosses>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     unclean_elections: Cow<'a, BTreeMap<PartitionId, ObservedUncleanElection>>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_unaudited_election: bool,
     #[serde(default)]
     is_without_quotas: bool,
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
@@ -172,6 +174,7 @@ impl<'a> StoredState<'a> {
             log_details: Cow::Borrowed(log_details),
             disk_losses: Cow::Borrowed(brokers.disk_losses()),
             unclean_elections: Cow::Borrowed(elections.unclean()),
+            has_unaudited_election: elections.has_unaudited,
             is_without_quotas: clients.is_without_quotas(),
             refusing_brokers: Cow::Borrowed(brokers.refusing()),
             io: Cow::Borrowed(brokers.io()),
@@ -213,7 +216,10 @@ impl<'a> StoredState<'a> {
             ),
             metadata: ObservedMetadata::restore(self.image, self.image_from),
             partitions: self.partitions.into_owned(),
-            elections: ObservedElections::restore(self.unclean_elections.into_owned()),
+            elections: ObservedElections::restore(
+                self.unclean_elections.into_owned(),
+                self.has_unaudited_election,
+            ),
             log_details: self.log_details.into_owned(),
             coordinators: ObservedCoordinators::restore(
                 self.coordinated.into_owned(),

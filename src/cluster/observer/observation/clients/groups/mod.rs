@@ -307,7 +307,6 @@ pub fn group_predicate_stats(
         members,
         generation,
         lag,
-        is_lag_lower_bound: false,
         uncommitted: Vec::new(),
         committed,
         is_share_group,

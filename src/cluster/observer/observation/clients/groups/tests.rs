@@ -147,7 +147,7 @@ fn a_group_without_a_coordinator_is_not_known() {
 }
 
 #[test]
-fn a_partition_without_a_commit_is_named_and_bounds_the_lag_only_if_fetches_are_observed() {
+fn a_partition_without_a_commit_is_named_and_left_out_of_the_lag() {
     use crate::pipelines::client_traffic::ObservedClientTraffic;
     use kafkarium_protocol::ids::{PartitionId, TopicId};
 
@@ -162,22 +162,15 @@ fn a_partition_without_a_commit_is_named_and_bounds_the_lag_only_if_fetches_are_
     };
     let traffic = ObservedClientTraffic::default();
 
-    for observes_fetches in [true, false] {
-        let mut values = group_predicate_stats(&snapshot, GroupState::Stable, |_, _| Some(100))
-            .expect("a coordinator");
-        UncommittedPartitions::find(
-            &snapshot,
-            &GroupSubscriptions::default(),
-            || &traffic,
-            records_of,
-        )
-        .apply_to(&mut values, observes_fetches);
-        assert_eq!(
-            values.uncommitted,
-            ["orders-5", "orders-7"].map(|name| name.parse().expect("a partition"))
-        );
-        assert_eq!((values.lag, values.is_lag_lower_bound), (Some(70), observes_fetches));
-    }
+    let mut values = group_predicate_stats(&snapshot, GroupState::Stable, |_, _| Some(100))
+        .expect("a coordinator");
+    UncommittedPartitions::find(&snapshot, &GroupSubscriptions::default(), || &traffic, records_of)
+        .apply_to(&mut values);
+    assert_eq!(
+        values.uncommitted,
+        ["orders-5", "orders-7"].map(|name| name.parse().expect("a partition"))
+    );
+    assert_eq!(values.lag, Some(70));
 }
 
 #[test]

@@ -113,11 +113,10 @@ impl UncommittedPartitions {
     }
 
     /// Adds them to the values of conditions.
-    pub fn apply_to(self, values: &mut GroupPredicateValues, is_lower_bound: bool) {
+    pub fn apply_to(self, values: &mut GroupPredicateValues) {
         if values.committed.is_empty() && self.waiting.is_empty() && self.has_begun_at_end {
             values.lag = Some(0);
         }
-        values.is_lag_lower_bound = is_lower_bound && !self.waiting.is_empty();
         values.uncommitted = self.waiting;
     }
 }

@@ -449,7 +449,7 @@ impl ClusterPredicateValueSource for World {
         };
 
         let mut values = group_predicate_stats(&snapshot, group_state(&snapshot), end)?;
-        find_uncommitted(self, &snapshot).apply_to(&mut values, true);
+        find_uncommitted(self, &snapshot).apply_to(&mut values);
         if values.is_share_group {
             add_share_lag(self, &snapshot, &mut values);
             values.share_stats = shares::sum_share_stats(&share_partition_views(self, name));
