@@ -132,7 +132,7 @@ fn lost_records_are_shown_until_they_are_gone() {
     console.type_line("c");
     console.refresh();
     assert_shows(&console.text(), &["pay-0 @ 1", "This offset belonged to a lost record before."]);
-    console.keys("k");
+    console.keys("j");
     assert!(!console.text().contains("belonged to a lost record"), "{}", console.text());
 }
 

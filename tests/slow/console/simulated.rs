@@ -78,10 +78,7 @@ fn a_preview_on_a_small_terminal_begins_with_the_loss_of_the_controller() {
     world.model.cluster.broker = Some(BrokerId(3));
     world.keys("1O");
     let text = world.text();
-    assert!(
-        text.contains("powerloss 3  ▲ Leaves 1 of 3 voters: no controller. 8 partitions"),
-        "{text}"
-    );
+    assert!(text.contains("powerloss 3  ▲ No controller. No leader in 8 partitions."), "{text}");
 }
 
 #[test]

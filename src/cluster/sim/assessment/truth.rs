@@ -696,7 +696,7 @@ impl Truth {
             let earlier = previous
                 .and_then(|previous| previous.high_watermark(*id))
                 .map_or(0, |range| *range.end());
-            // A leader with a slow disk still commits what its followers had before it was replaced.
+            // A leader with a slow disk still commits records after it was replaced.
             let earlier = self
                 .acting_leaders(*id)
                 .map(|leader| leader.high_watermark)

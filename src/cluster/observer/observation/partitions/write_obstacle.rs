@@ -1,7 +1,7 @@
 //! What keeps a partition from acknowledging a write with `acks=all`. It follows from what the
 //! partition adds to the totals, and from the links that are cut.
 //!
-//! Not here: the times of outages (`outages`). A replica or a link that is only slow is no obstacle.
+//! Not here: the times of outages (`outages`). Slowness is no obstacle.
 
 use super::partition::{
     BrokerAvailability, LivenessByBroker, ObservedPartition, PartitionTotalsContribution,

@@ -293,7 +293,7 @@ impl ObservedGroup {
         let is_overdue = (is_unassigned && waited_ms >= STUCK_AFTER_MS)
             || commits.is_stuck(self.commit_interval_ms, self.checked_at_ms());
 
-        // A loop of rebalances is found sooner. A whole second would date the wait before its start.
+        // A loop of rebalances is found sooner. A whole second would date the wait too early.
         match waited_ms {
             _ if !is_overdue => 0,
             0..1_000 => waited_ms.max(1),
