@@ -108,6 +108,10 @@ impl SimTransactionalProcessor {
     /// Drops the records of revoked partitions, which another member processes, and notes whether
     /// the client has to restart.
     fn process_group_events(&mut self) {
+        if self.consumer.member().is_outside_group() {
+            self.producer.on_member_removed();
+        }
+
         let events = self.consumer.take_events();
         for event in &events {
             self.batch.retain(|read| !event.revokes(&read.partition));

@@ -314,6 +314,11 @@ impl GroupMember {
         self.is_in_generation().then_some(self.generation)
     }
 
+    /// Whether it has yet to join, or has to join again because the group has removed it.
+    pub fn is_outside_group(&self) -> bool {
+        self.generation < 0
+    }
+
     /// The group coordinator, if it is known.
     pub fn coordinator(&self) -> Option<BrokerId> {
         self.coordinator

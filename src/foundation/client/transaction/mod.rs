@@ -150,6 +150,8 @@ struct ProducerTransactionProgress {
     are_partitions_added: bool,
     is_group_added: bool,
     are_offsets_committed: bool,
+    /// The group has removed the member, so accepted offsets no longer prove its membership.
+    was_member_removed: bool,
     is_ending: bool,
 }
 
@@ -164,6 +166,7 @@ impl ProducerTransactionProgress {
             awaits_offsets: false,
             are_partitions_added: false,
             is_group_added: false,
+            was_member_removed: false,
             is_ending: false,
         }
     }
@@ -251,6 +254,18 @@ impl TransactionalProducer {
     pub fn set_commit_metadata(&mut self, commit_metadata: BTreeMap<TopicPartition, String>) {
         self.active.as_mut().expect("a transaction is in progress").commit_metadata =
             commit_metadata;
+    }
+
+    /// Notes that the group has removed the member of the current transaction. The transaction then
+    /// aborts, unless its offsets were accepted before.
+    ///
+    /// The coordinator alone does not ensure that. It compares only the member id and the
+    /// generation, and the member can return with both: the generations of an empty group start
+    /// again when it changes its protocol.
+    pub fn on_member_removed(&mut self) {
+        if let Some(active) = &mut self.active {
+            active.was_member_removed = true;
+        }
     }
 
     fn track_topic(&mut self, topic: &str) {
@@ -524,14 +539,15 @@ impl TransactionalProducer {
         let Some(active) = &mut self.active else { return };
 
         match first_error {
-            None => active.are_offsets_committed = true,
+            None if !active.was_member_removed => active.are_offsets_committed = true,
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
                 self.group_coordinator = None;
                 self.back_off(now_ms);
             }
             // The member was removed from the group, or the transaction cannot continue: it is
             // aborted.
-            Some(
+            None
+            | Some(
                 ErrorCode::IllegalGeneration
                 | ErrorCode::UnknownMemberId
                 | ErrorCode::StaleMemberEpoch

@@ -207,6 +207,10 @@ impl SqlTransactionalProcessor {
     /// Drops records of partitions that were given up. Returns whether the processor has to
     /// restart, by [`TransactionInput::needs_restart_after`].
     fn handle_rebalance(&mut self, events: &[GroupMemberClientEvent]) -> bool {
+        if self.source.client.member().is_outside_group() {
+            self.target.client.on_member_removed();
+        }
+
         let mut must_restart = false;
         for event in events {
             self.waiting.retain(|read| !event.revokes(&read.partition));
