@@ -172,13 +172,7 @@ impl PartitionLog {
 
     /// Rebuilds the state of producers from the store.
     pub(super) fn rebuild_producers(&mut self, read: &dyn LogReader) -> Result<(), LogReadError> {
-        let mut checkpoint = self.read_last_checkpoint(read, &TopicConfig::default())?;
-        // The marker of a transaction that is open in it may be among the deleted records. Then
-        // nothing would ever end that transaction.
-        checkpoint.take_if(|checkpoint| {
-            checkpoint.offset < self.start_offset && checkpoint.producers.transactions.has_open()
-        });
-
+        let checkpoint = self.read_last_checkpoint(read, &TopicConfig::default())?;
         let from = checkpoint
             .as_ref()
             .map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
@@ -356,7 +350,11 @@ impl PartitionLog {
                 continue;
             };
             if self.is_valid_checkpoint(read, &checkpoint)? {
-                return Ok(Some(checkpoint));
+                // The marker of a transaction that is open in it may be among the deleted records.
+                // Then nothing would ever end that transaction.
+                let may_miss_marker =
+                    offset < self.start_offset && checkpoint.producers.transactions.has_open();
+                return Ok((!may_miss_marker).then_some(checkpoint));
             }
         }
         Ok(None)

@@ -246,7 +246,7 @@ fn a_truncation_does_not_look_up_the_markers_of_a_log_that_was_never_cleaned() {
 }
 
 #[test]
-fn a_truncation_does_not_reopen_a_transaction_whose_marker_was_deleted() {
+fn a_truncation_and_a_crash_do_not_reopen_a_transaction_whose_marker_was_deleted() {
     let mut fixture = TestLog::new();
     fixture.append(1, transactional_batch(5, 0, 0, 1)).expect("appended");
     fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
@@ -258,6 +258,7 @@ fn a_truncation_does_not_reopen_a_transaction_whose_marker_was_deleted() {
     fixture.trim(3);
     fixture.truncate(5);
     assert_eq!(fixture.log.last_stable_offset(5), 5);
+    assert_eq!(fixture.recovered().last_stable_offset(5), 5);
 }
 
 #[test]
