@@ -187,6 +187,54 @@ fn a_failed_rewind_to_a_violation_changes_nothing() {
     assert_eq!(stage.timeline().branch_count(), 0);
 }
 
+/// Executes lines on a new cluster of three brokers. Each has to succeed, and no rule may break.
+fn play_lines(seed: u64, lines: &str) {
+    let mut sim = InteractiveSim::new_paused(SimRun::interactive(seed, 3), seed);
+    for line in lines.lines().map(str::trim) {
+        let reply = sim.execute(parse_line(line).expect("a command"));
+        assert!(reply.is_success(), "seed {seed}, `{line}`: {reply:?}");
+    }
+
+    let violation = sim.timeline().first_violation();
+    assert!(violation.is_none(), "seed {seed}: {violation:?}");
+}
+
+#[test]
+fn a_reader_returns_after_a_restart_of_all_nodes_although_it_knows_a_removed_broker() {
+    let lines = "topic create orders --partitions 3 --replicas 3
+        consume orders --group billing --protocol consumer --name reader
+        broker add
+        run 4s
+        restart coordinator of billing
+        run 12s
+        broker remove 4
+        run 15s
+        stop nodes
+        run 15s
+        start nodes
+        run 30s
+        expect members billing = 1";
+    for seed in sample(6..=25, 20) {
+        play_lines(seed, lines);
+    }
+}
+
+#[test]
+fn a_power_loss_after_a_deletion_of_records_breaks_no_rule() {
+    let lines = "topic create orders --partitions 6
+        produce orders --rate 60/s --name shop
+        run 8s
+        topic empty orders
+        run 500ms
+        powerloss 1 2 3
+        run 3s
+        heal
+        run 3s";
+    for seed in sample(1..=6, 6) {
+        play_lines(seed, lines);
+    }
+}
+
 /// So many of the seeds that failed last run here, where nothing is optimised. `.ci/full` has them
 /// all.
 const RECENT_SEEDS: usize = 2;

@@ -53,8 +53,12 @@ impl StrongIsrChecker {
                     continue;
                 }
 
+                // A member may have deleted records on a request that a new leader has forgotten.
+                let log = node.disk.partition_log(*partition);
+                let start_offset = log.map_or(0, |log| log.start_offset);
                 let missing = history.batches(*partition).iter_from(*from).find(|batch| {
-                    !history.is_in_log(*partition, node.disk.partition_log(*partition), batch)
+                    batch.header.next_offset() > start_offset
+                        && !history.is_in_log(*partition, log, batch)
                 });
                 if let Some(batch) = missing {
                     let offset = batch.header.base_offset;

@@ -636,9 +636,12 @@ impl World {
         let now = self.now;
         let route = client
             .connections
-            .connection_key_for_request(call.to, client.is_producer_request_id(call.id))
-            .filter(|route| self.nodes.contains_key(&route.broker));
-        let Some(route) = route else {
+            .connection_key_for_request(call.to, client.is_producer_request_id(call.id));
+        let Some(route) = route.filter(|route| self.nodes.contains_key(&route.broker)) else {
+            if route.is_some() {
+                // Nothing listens at the address of a removed broker.
+                client.connections.on_connect_failed();
+            }
             fail_call(client, now, call.id, "the address is not known");
             return false;
         };
