@@ -558,9 +558,9 @@ impl Finding {
         match &self.remedy {
             Remedy::None | Remedy::Wait => None,
             Remedy::Start(nodes) => Some(start_sentence(nodes)),
-            Remedy::ElectUnclean(name) => {
-                Some(format!("`elect unclean {name}` ends it, and can lose records."))
-            }
+            Remedy::ElectUnclean(name) => Some(format!(
+                "`elect unclean {name}` ends it, and can lose records: even a wiped replica can win."
+            )),
         }
     }
 }

@@ -144,6 +144,7 @@ impl Forecaster<'_> {
         }
 
         let mut lost = Vec::new();
+        let mut passes_over_records = false;
         for name in named {
             let Some(partition) = self.partitions.find(name) else {
                 return predicted_effect(
@@ -180,7 +181,18 @@ impl Forecaster<'_> {
 
             let records = (watermark - partition.end_shared_with_last_leader(winner)).max(0);
             lost.push((name, winner.broker, records));
+
+            let kept = partition.end_shared_with_last_leader(winner);
+            let running = state.replicas.iter().filter(|broker| self.is_up(**broker));
+            let mut reports = running.filter_map(|broker| partition.replica_report(*broker));
+            passes_over_records |=
+                reports.any(|other| partition.end_shared_with_last_leader(other) > kept);
         }
+        let note = if passes_over_records {
+            " Another replica has more, but the election compares no logs: even a wiped one can win."
+        } else {
+            ""
+        };
 
         match lost.as_slice() {
             [] => predicted_effect(
@@ -193,14 +205,20 @@ impl Forecaster<'_> {
             ),
             [(name, broker, records)] => predicted_effect(
                 CommandEffectSeverity::Severe,
-                format!("{broker} leads {name}, and {} lost.", committed_records_are(*records)),
+                format!(
+                    "{broker} leads {name}, and {} lost.{note}",
+                    committed_records_are(*records)
+                ),
             ),
             several => {
                 let records: i64 = several.iter().map(|(_, _, records)| *records).sum();
                 let count = format_partition_count(several.len());
                 predicted_effect(
                     CommandEffectSeverity::Severe,
-                    format!("{count} get leaders, and {} lost.", committed_records_are(records)),
+                    format!(
+                        "{count} get leaders, and {} lost.{note}",
+                        committed_records_are(records)
+                    ),
                 )
             }
         }
