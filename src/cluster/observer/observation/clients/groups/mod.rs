@@ -730,6 +730,11 @@ impl ObservedGroup {
                 };
                 waiting.behind_ms = self.oldest_measured_ms(&trends, now_ms);
                 waiting.growth = if self.is_idle(now_ms) { None } else { growth_rates(&trends) };
+                if waiting.growth.is_some() {
+                    // The finding beside the bottleneck has the lag of the last sample too.
+                    let sampled = trends.iter().map(|trend| trend.lag).sum();
+                    waiting.records = waiting.records.map(|_| sampled);
+                }
             }
         }
         input
