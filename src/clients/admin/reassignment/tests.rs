@@ -22,6 +22,7 @@ use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// The size of every replica, in bytes.
 const SIZE: u64 = 4_000_000;
