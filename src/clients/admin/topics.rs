@@ -70,7 +70,8 @@ pub(super) fn topic_name_of(topic: &MetadataResponseTopic) -> String {
 }
 
 /// Removes the replicas that moves in progress are adding, which are no part of the replication
-/// factor. Such a move always has a replica that is out of sync, so only then it asks for the moves.
+/// factor. Such a move always has a replica that is out of sync, so only then it asks for the
+/// moves.
 pub(super) fn omit_added_replicas(
     topics: &mut [MetadataResponseTopic],
     transport: &mut dyn Transport,

@@ -59,8 +59,8 @@ impl Supervisor {
         Arc::clone(self.host.lock_observer().observer.metadata_image())
     }
 
-    /// Continues a pass for up to `limit`, and gives the observer its result so far. Returns whether
-    /// the pass has ended.
+    /// Continues a pass for up to `limit`, and gives the observer its result so far. Returns
+    /// whether the pass has ended.
     fn continue_pass(
         &self,
         pass: &mut AckAuditPass,

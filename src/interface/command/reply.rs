@@ -124,8 +124,8 @@ impl Reply {
         Reply::failed_with_exit_code(Reply::FAILED, reason)
     }
 
-    /// Adds the part of the work that was done to a failure: `sentence` says which it is, and `text`
-    /// and `data` are its output. Lessons keep comparing the cause alone.
+    /// Adds the part of the work that was done to a failure: `sentence` says which it is, and
+    /// `text` and `data` are its output. Lessons keep comparing the cause alone.
     #[must_use]
     pub fn with_partial_result(mut self, sentence: &str, text: String, data: Value) -> Reply {
         if let Reply::Failed { reason, partial, .. } = &mut self {

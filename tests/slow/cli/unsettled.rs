@@ -1,5 +1,5 @@
-//! Admin commands beside a dead broker, a move in progress or a missing right: they change only what
-//! was asked for, and say which part they have done.
+//! Admin commands beside a dead broker, a move in progress or a missing right: they change only
+//! what was asked for, and say which part they have done.
 
 use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, assert_contains, free_ports, kafkarium_command};

@@ -98,7 +98,8 @@ pub(crate) fn fetch_committed(
     Ok(offsets)
 }
 
-/// The partitions in which a coordinator has refused to change an offset. It has changed the others.
+/// The partitions in which a coordinator has refused to change an offset. It has changed the
+/// others.
 #[derive(Default)]
 struct RefusedOffsets(BTreeMap<(String, i32), AdminError>);
 

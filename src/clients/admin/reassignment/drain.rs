@@ -70,7 +70,8 @@ impl BrokerDrain<'_> {
             kept: touched - moved - plan.moving_elsewhere.len(),
         };
 
-        // A reassigner stays for its later batches, its elections, and the removal of its throttles.
+        // A reassigner stays for its later batches, its elections, and the removal of its
+        // throttles.
         let is_copying = plan.new_replica_count() > 0 && (!self.waits || progress.leads > 0);
         reassigner.take_if(|reassigner| {
             copies == 0

@@ -30,7 +30,8 @@ impl SimBroker {
 }
 
 impl World {
-    /// Evaluates a condition, and reads the logs if it counts lost, duplicated or reordered records.
+    /// Evaluates a condition, and reads the logs if it counts lost, duplicated or reordered
+    /// records.
     pub fn check_predicate(&self, predicate: &ClusterPredicate) -> PredicateResult {
         let from_logs = predicate.evaluate_on_logs(|metric| self.count_in_logs(metric));
         from_logs.unwrap_or_else(|| predicate.explain_on(self))
