@@ -45,6 +45,9 @@ fn a_wiped_last_replica_needs_an_unclean_election() {
         observe(&["topic create t --assignment 2\nproduce t --count 1", "wipe 2", "start 2"]);
     simulation.run_for(3_000);
     assert_headlines(&mut simulation, "NO LEADER", "`elect unclean t-0`");
+    for answer in simulation.answers() {
+        assert!(answer.explanation.contains("may take a wiped replica"), "{answer:#?}");
+    }
 }
 
 #[test]

@@ -192,6 +192,7 @@ impl<'a> FindingGroup<'a> {
         }
 
         sentences.extend(self.remedy_sentences());
+        sentences.extend(self.findings.iter().find_map(|finding| finding.remedy_warning()));
         sentences
     }
 

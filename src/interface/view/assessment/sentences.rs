@@ -174,6 +174,7 @@ impl Finding {
     pub fn sentences(&self) -> Vec<String> {
         let mut sentences = self.statements();
         sentences.extend(self.remedy_sentence());
+        sentences.extend(self.remedy_warning());
         sentences
     }
 
@@ -558,10 +559,16 @@ impl Finding {
         match &self.remedy {
             Remedy::None | Remedy::Wait => None,
             Remedy::Start(nodes) => Some(start_sentence(nodes)),
-            Remedy::ElectUnclean(name) => Some(format!(
-                "`elect unclean {name}` ends it, and can lose records: even a wiped replica can win."
-            )),
+            Remedy::ElectUnclean(name) => {
+                Some(format!("`elect unclean {name}` ends it, and can lose records."))
+            }
         }
+    }
+
+    /// What else an operator has to know about the remedy. Headlines have no room for it.
+    pub(super) fn remedy_warning(&self) -> Option<String> {
+        let warning = "That election may take a wiped replica while another one has records.";
+        matches!(self.remedy, Remedy::ElectUnclean(_)).then(|| warning.to_owned())
     }
 }
 
