@@ -291,10 +291,9 @@ fn claim_beside_outage(event: &TimelineEvent, outage: &TimelineEvent) -> Option<
     match event.kind {
         _ if event.at_ms > outage.at_ms + EFFECT_DELAY_MAX_MS => None,
         Kind::TopicChanged | Kind::ConfigChanged | Kind::Mark if event.at_ms > outage.at_ms => None,
-        Kind::RuleBroken => None,
+        Kind::RuleBroken | Kind::RecordsLost => None,
         Kind::IsrShrunk | Kind::IsrExpanded => Some(0),
         Kind::LeaderElected | Kind::LeaderLost => Some(2),
-        Kind::RecordsLost => Some(3),
         _ => Some(1),
     }
 }
