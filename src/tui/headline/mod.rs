@@ -15,7 +15,7 @@ mod nodes;
 mod partitions;
 pub mod sentence;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use super::numbers::pluralize;
 use super::screen::Screen;

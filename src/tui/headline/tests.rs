@@ -12,7 +12,7 @@ use kafkarium_view::{
     UnreadableRecords, VoterShortage,
 };
 
-fn card(id: i32, state: BrokerState) -> BrokerCard {
+pub(crate) fn card(id: i32, state: BrokerState) -> BrokerCard {
     BrokerCard {
         id: BrokerId(id),
         port: 9_092,

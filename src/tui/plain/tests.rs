@@ -2,7 +2,10 @@
 //! read all of them.
 
 use super::*;
-use kafkarium_view::{BrokerId, ClusterView, SimulationInfo};
+use crate::headline::tests::card;
+use kafkarium_view::{
+    BrokerId, BrokerState, ClusterView, PartitionName, SimulationInfo, StuckGroup, StuckReason,
+};
 
 fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
     let mut view = ClusterView { at_ms, ..ClusterView::default() };
@@ -168,9 +171,9 @@ fn glyphs_are_words_and_no_escape_gets_through() {
 
 #[test]
 fn a_headline_is_printed_if_only_its_subject_changes() {
-    use kafkarium_view::{PartitionName, StuckGroup, StuckReason};
     let with_stuck = |name: &str, stalled_ms| {
         let mut view = view(stalled_ms, &[]);
+        view.brokers = vec![card(1, BrokerState::Running)];
         view.health.stuck = vec![StuckGroup {
             name: name.into(),
             partition: PartitionName::new("orders", 0),
@@ -187,5 +190,8 @@ fn a_headline_is_printed_if_only_its_subject_changes() {
     reporter.report_summary(&with_stuck("billing", 9_000));
     assert_eq!(reporter.report_changes(&with_stuck("billing", 10_000), 0), [""; 0]);
     let lines = reporter.report_changes(&with_stuck("mailer", 11_000), 0);
-    assert!(matches!(&lines[..], [line] if line.contains("NOTHING: mailer")), "{lines:?}");
+    assert!(
+        matches!(&lines[..], [line] if line.contains("mailer has committed nothing")),
+        "{lines:?}"
+    );
 }

@@ -161,18 +161,17 @@ fn a_member_of_a_share_group_warns_of_repeats_if_it_may_not_renew_its_locks() {
 }
 
 #[test]
-fn an_insert_goes_to_the_topic_and_a_query_names_both_meanings_of_a_file() {
+fn a_name_means_the_topic_and_a_path_the_file_of_that_name() {
     let shell = Shell::new();
     fs::write(shell.0.folder().join("t"), "key,value\na,1\nb,2\n").expect("a file");
     let sql = |statements: &str| shell.run(&format!("sql -o csv \"{statements}\""), "");
 
     let both = sql("select count(*) from t; insert into t (key, value) values ('x', 'y')");
-    assert_eq!(both.stdout.lines().last(), Some("2"));
-    assert_contains(&both.stderr, "write './t' for the file, or topic.\"t\" for the topic");
-    sql("insert into t (key, value) select key, value from t");
+    assert_eq!(both.stdout.lines().last(), Some("0"));
+    sql("insert into t (key, value) select key, value from './t'");
     assert_eq!(shell.run("consume t", "").stdout, "y\n1\n2\n");
 
-    for (table, count) in [("'./t'", "2"), ("topic.t", "3")] {
+    for (table, count) in [("'./t'", "2"), ("t", "3"), ("topic.t", "3")] {
         let ended = sql(&format!("select count(*) from {table}"));
         assert_eq!(ended.stdout.lines().last(), Some(count));
         assert!(!ended.stderr.contains("a file and a topic"), "{}", ended.stderr);

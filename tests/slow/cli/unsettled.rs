@@ -77,7 +77,7 @@ fn a_reset_without_one_right_names_the_topics_in_which_the_group_has_moved() {
     let moved = json!([{"topic": "audit", "partition": 0, "before": 5, "after": 8}]);
     assert_eq!((&data["partitions"], &data["refused"]), (&moved, &json!(["orders-0"])));
     assert_contains(&error, "billing has moved in audit-0, but not in orders-0");
-    assert_contains(&error, "Read topic orders");
+    assert_contains(&error, "the right Read on the topic orders");
     assert_contains(&output_of(&server, "group export billing"), "audit,0,8\norders,0,5");
 
     let error = run(&server, "quotas set --user '' producer_byte_rate=7").stderr;

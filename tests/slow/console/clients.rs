@@ -197,7 +197,6 @@ fn j_reaches_every_group() {
 fn a_long_name_takes_no_row_from_the_selection_or_the_worst_group() {
     let name = "com.example.prod.eu-west-1.billing.invoice-projector.blue";
     let mut console = busy_console();
-    console.execute("consume stop ann");
     console.execute("topic create wide --partitions 30");
     console.execute(&format!("group reset {name} jobs --to earliest --execute"));
     console.type_line("/wide");
