@@ -45,7 +45,7 @@ pub fn count_in_logs(
             partition: position.partition.partition,
         };
         if let Some(log) = logs.committed_log(&named) {
-            is_complete &= read_to_end(&mut ledger, &position, &log, logs);
+            is_complete &= read_rest_of_log(&mut ledger, &position, &log, logs);
         }
     }
 
@@ -61,7 +61,7 @@ pub fn count_in_logs(
 }
 
 /// Gives the ledger the committed records after a position. Returns whether it has got all.
-fn read_to_end(
+fn read_rest_of_log(
     ledger: &mut Ledger,
     position: &LedgerReadPosition,
     log: &CommittedLog,

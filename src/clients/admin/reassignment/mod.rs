@@ -96,7 +96,8 @@ fn start_moves<'a>(
     if options.plan || !omits_sizes {
         fetch_sizes(&mut plan, transport);
     }
-    if let Some(rate) = plan.throttle.filter(|_| plan.new_replica_count() > 0)
+    if let Some(rate) = plan.throttle
+        && plan.new_replica_count() > 0
         && layout.partitions.iter().any(CurrentPartitionPlacement::is_moving)
     {
         let present = throttle::fetch(transport).or_else(|error| match error {

@@ -194,7 +194,7 @@ impl ReassignmentStateMachine {
                 throttled.describe()?
             ));
         }
-        let down = throttled.brokers.first().filter(|_| self.outcome.is_some())?;
+        let down = if self.outcome.is_some() { throttled.brokers.first()? } else { return None };
         Some(format!(
             "broker {down} is down and keeps its throttle: `reassign cancel` removes it later"
         ))

@@ -100,7 +100,11 @@ impl ConfiguredReplicationThrottles {
 
     /// A sentence about the rates that no command about moves changes, if there are any.
     pub(super) fn describe_permanent_rates(&self) -> Option<String> {
-        let rate = self.lowest_rate().filter(|_| !self.permanent.is_empty())?;
+        if self.permanent.is_empty() {
+            return None;
+        }
+
+        let rate = self.lowest_rate()?;
         let mut brokers = Vec::from_iter(self.rates.iter().map(|(broker, ..)| broker.as_str()));
         brokers.dedup();
         Some(format!(

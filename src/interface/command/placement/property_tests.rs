@@ -97,12 +97,13 @@ proptest! {
         }
 
         // A drained replica stays only if no broker can take it, or if the plan names it.
-        for current in cluster.layout.partitions.iter().filter(|_| !only_leaders) {
+        for current in &cluster.layout.partitions {
             let planned = plan.moves.iter().find(|planned| planned.current == *current);
             let after = planned.map_or(&current.replicas, |planned| &planned.to);
             let mut running = cluster.layout.brokers.keys();
             prop_assert!(
-                !after.iter().any(|id| drained.contains(id))
+                only_leaders
+                    || !after.iter().any(|id| drained.contains(id))
                     || running.all(|id| drained.contains(id) || after.contains(id))
                     || plan.moving_elsewhere.contains(&current.partition)
             );
