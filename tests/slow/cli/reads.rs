@@ -176,7 +176,10 @@ fn a_name_means_the_topic_and_a_path_the_file_of_that_name() {
         assert_eq!(ended.stdout.lines().last(), Some(count));
         assert!(!ended.stderr.contains("a file and a topic"), "{}", ended.stderr);
     }
-    assert_contains(&sql("insert into numbers values (1)").stderr, "are not saved");
+
+    let refused = shell.command("sql 'insert into numbers values (1)'").run_with_input("");
+    assert_eq!(refused.code, Some(1), "{refused:?}");
+    assert_contains(&refused.stderr, "are not saved");
 }
 
 #[test]
