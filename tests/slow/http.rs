@@ -63,7 +63,7 @@ fn what_was_acknowledged_and_can_no_longer_be_read_is_lost() {
         let body = get_json(&url, &format!("/ledger?topic={topic}"));
         ["acked", "lost", "unchecked"].map(|count| body[count].as_u64().expect("a number"))
     };
-    // Records are unchecked until their log has been read in time.
+    // Records are unchecked until their leader has learned of its election, and answers in time.
     let checked_counts = |topic: &str| {
         eventually("a complete check", || {
             Some(counts(topic)).filter(|[.., unchecked]| *unchecked == 0)
@@ -80,7 +80,7 @@ fn what_was_acknowledged_and_can_no_longer_be_read_is_lost() {
     assert_eq!(checked_counts("safe"), [50, 0, 0], "another leader has them");
     // There is no other replica, and a user accepts the loss.
     server.ctl("wipe leader of thin-0");
-    assert_eq!(checked_counts("thin"), [50, 50, 0], "no disk has them");
+    assert_eq!(counts("thin"), [50, 0, 50], "nobody knows while nobody leads");
     server.ctl("start killed");
     server.ctl("elect unclean thin-0");
     server.ctl("wait leader thin-0 != none --within 60s");

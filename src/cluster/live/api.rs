@@ -144,7 +144,10 @@ impl ClusterApi for LiveClusterApi {
     }
 
     fn topic_ledgers(&self) -> Option<Vec<TopicLedger>> {
-        Some(self.cluster.inner.check_losses().topics)
+        // The test kits wait for a leader as long as records are unchecked, so no disk is read.
+        let supervisor = &self.cluster.inner;
+        let (pass, image) = supervisor.audit_acked_records();
+        Some(supervisor.host.ack_audit.lock().report(&pass, &image))
     }
 
     fn produce_records(
