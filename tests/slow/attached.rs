@@ -117,7 +117,7 @@ fn all_configs(server: &ServerProcess, topics: &[&str], brokers: u16) -> Vec<Str
 fn reassignments_leave_no_throttle_config_behind() {
     let server = ServerProcess::start(&[]);
     server.ctl("topic create orders --assignment 1:2,2:1,1:2");
-    server.ctl("topic create audit --partitions 1 --replicas 1");
+    server.ctl("topic create audit --assignment 2");
     server.ctl("produce orders --count 60 --size 10KB");
     let servers = server.bootstrap();
     let before = all_configs(&server, &["orders", "audit"], 3);
