@@ -12,6 +12,7 @@ use crate::schema::Schema;
 use crate::{newer_versions, schema, topic_ids, varint, walk};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use core::net::IpAddr;
+use core::ops::Range;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
 
@@ -321,23 +322,40 @@ fn encode_versioned(
     Ok(vec![topic_ids::placeholders_to_ids(&named, schema)?])
 }
 
-/// Reads the client id of a request header.
-fn take_client_id(rest: &mut &[u8]) -> Result<Option<String>, &'static str> {
+/// The position of the client id in a request: after the API key, the version and the correlation
+/// id.
+const CLIENT_ID_POSITION: usize = 8;
+
+/// Takes the bytes of the client id of a request header.
+fn take_client_id<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, &'static str> {
     // A negative length stands for null.
     let length = rest.try_get_i16().map_err(|_| "cut short")?;
     let Ok(length) = usize::try_from(length) else { return Ok(None) };
 
-    let text = rest.split_off(..length).ok_or("the client id is cut short")?;
-    let text = std::str::from_utf8(text).map_err(|_| "the client id is not UTF-8")?;
-    Ok(Some(text.to_owned()))
+    rest.split_off(..length).ok_or("the client id is cut short").map(Some)
+}
+
+/// Decodes a client id as Kafka does, with U+FFFD for bytes that are not UTF-8. That character has
+/// three bytes, so the result is cut to the length that responses and records can hold.
+fn decode_client_id(bytes: &[u8]) -> String {
+    let mut id = String::from_utf8_lossy(bytes).into_owned();
+    while i16::try_from(id.len()).is_err() {
+        id.pop();
+    }
+    id
+}
+
+/// Where the bytes of a request's client id are; `None` if it is null or cut short.
+pub(crate) fn client_id_range(frame: &[u8]) -> Option<Range<usize>> {
+    let mut rest = frame.get(CLIENT_ID_POSITION..)?;
+    let id = take_client_id(&mut rest).ok()??;
+    let end = frame.len() - rest.len();
+    Some(end - id.len()..end)
 }
 
 /// The client id of a request, even if its version is not supported.
 pub fn peek_client_id(frame: &[u8]) -> Option<String> {
-    /// The API key, the version and the correlation id come first.
-    const CLIENT_ID_POSITION: usize = 8;
-
-    take_client_id(&mut frame.get(CLIENT_ID_POSITION..)?).ok()?
+    Some(decode_client_id(&frame[client_id_range(frame)?]))
 }
 
 /// Reads a request's header, and returns where its body starts.
@@ -361,7 +379,7 @@ pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), Reque
         return Err(RequestDecodeError::UnsupportedVersion { api, version, correlation_id });
     }
 
-    let client_id = take_client_id(&mut rest).map_err(malformed)?;
+    let client_id = take_client_id(&mut rest).map_err(malformed)?.map(decode_client_id);
 
     if request_header_version(api, version) >= 2 {
         skip_tagged_fields(&mut rest).ok_or_else(|| malformed("bad tagged fields"))?;
@@ -546,6 +564,24 @@ mod tests {
             let (id, read) =
                 decode_response(ApiKey::Metadata, version, frame.slice(4..)).expect("decodes");
             assert_eq!((id, read.api()), (7, ApiKey::Metadata));
+        }
+    }
+
+    #[test]
+    fn a_client_id_that_is_not_utf8_is_decoded_and_can_be_encoded_again() {
+        let longest = vec![0xe9; 32_767];
+        for (id, expected) in
+            [(&b"caf\xe9"[..], "caf\u{fffd}".to_owned()), (&longest, "\u{fffd}".repeat(10_922))]
+        {
+            // ApiVersions in version 0 has no body.
+            let length = i16::try_from(id.len()).expect("a valid length").to_be_bytes();
+            let frame = [&[0, 18, 0, 0, 0, 0, 0, 7][..], &length, id].concat();
+            let (header, request) = decode_request(frame.clone().into()).expect("decodes");
+
+            assert_eq!(header.client_id, Some(expected));
+            assert_eq!(peek_client_id(&frame), header.client_id);
+            assert_eq!(client_id_range(&frame), Some(10..frame.len()));
+            assert!(encode_request(&header, &request).is_ok());
         }
     }
 

@@ -87,7 +87,7 @@ pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, Re
         builder.visit_value(name, None, kind, range.clone(), Some(range));
     }
 
-    let client_id = header.client_id.map(|id| 10..10 + id.len());
+    let client_id = codec::client_id_range(frame);
     let end = client_id.as_ref().map_or(10, |range| range.end);
     builder.visit_value("ClientId", None, FieldType::String, 8..end, client_id);
 
