@@ -198,7 +198,6 @@ impl Limit {
             Unit::Count => amount.to_string(),
             Unit::Bytes => ByteSize(amount).to_string(),
             Unit::Seconds if amount == DAY_S => "24h".to_owned(),
-            Unit::Seconds if amount.is_multiple_of(DAY_S) => format!("{}days", amount / DAY_S),
             Unit::Seconds => format_duration_arg(Duration::from_secs(amount)),
             Unit::RecordsPerSecond => format!("{amount}/s"),
             Unit::BytesPerSecond => format!("{}/s", ByteSize(amount)),

@@ -13,9 +13,19 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
         .map_err(|_| format!("`{text}` is not a duration: write 500ms, 2s or 1m30s"))
 }
 
-/// Writes a duration so that it is one word and is read back exactly.
+/// Writes a duration so that it is one word and is read back exactly. The largest unit is the day,
+/// because humantime's months have 30.44 days.
 pub fn format_duration_arg(duration: Duration) -> String {
-    humantime::format_duration(duration).to_string().replace(' ', "")
+    const DAY_S: u64 = 24 * 60 * 60;
+
+    let format = |duration| humantime::format_duration(duration).to_string().replace(' ', "");
+    let days = duration.as_secs() / DAY_S;
+    let rest = duration - Duration::from_secs(days * DAY_S);
+    match days {
+        0 | 1 => format(duration),
+        _ if rest.is_zero() => format!("{days}days"),
+        _ => format!("{days}days{}", format(rest)),
+    }
 }
 
 /// A number of bytes: `500`, `1KiB`, `64MiB`, `2MB`.
@@ -51,6 +61,18 @@ impl fmt::Display for ByteSize {
         match units.iter().find(|(_, bytes)| exact(bytes)) {
             Some((unit, bytes)) => write!(f, "{}{unit}", self.0 / bytes),
             None => self.0.fmt(f),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_duration_is_written_in_days_and_smaller_units() {
+        for text in ["0s", "1s500ms", "1day2h", "7days", "90days", "365days", "400days1h30m5ms"] {
+            assert_eq!(parse_duration(text).map(format_duration_arg).as_deref(), Ok(text));
         }
     }
 }

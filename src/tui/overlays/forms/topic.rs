@@ -87,8 +87,7 @@ pub(crate) fn alter_topic_form(
     form_for_existing(existing, view)
 }
 
-/// A retention as it is typed. Whole days stay days, which would otherwise become months of 30.44
-/// days.
+/// A retention as it is typed, with the short unit for days: `7d`.
 fn format_retention(ms: u64) -> String {
     const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
     match (ms / DAY_MS, ms % DAY_MS) {
