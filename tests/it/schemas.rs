@@ -53,6 +53,24 @@ fn order_schema(fields: &[&str]) -> Value {
 }
 
 #[test]
+fn a_registry_on_this_machine_is_reached_despite_a_proxy_variable() {
+    let server = ServerProcess::start_on(1, &[REGISTRY_FLAG], |_| ());
+    let url = format!("{}/subjects/orders-value/versions", server.http());
+    assert_eq!(http_request("POST", &url, Some(&order_schema(&["id"])), &[]).0, 200);
+
+    // A request to this proxy would never get a response.
+    let proxy = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
+    let listed = kafkarium_command(server.folder())
+        .env("https_proxy", format!("http://{}", proxy.local_addr().expect("an address")))
+        .env("no_proxy", "")
+        .env("NO_PROXY", "")
+        .args(["schemas", "list", "-b", &server.bootstrap(), "--schema-registry", &server.http()])
+        .run_to_end()
+        .into_result();
+    assert!(listed.as_ref().is_ok_and(|out| out.contains("orders-value")), "{listed:?}");
+}
+
+#[test]
 fn schemas_survive_whatever_the_cluster_survives() {
     let mut server = ServerProcess::start(&[REGISTRY_FLAG]);
     let orders =

@@ -225,11 +225,9 @@ fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
         .header("Authorization", format!("Basic {account}"))
         .header("Accept", "application/json")
         .send_form(form);
-    let mut response = response.map_err(|error| format!("the token endpoint: {error}"))?;
-    let text = response
-        .body_mut()
-        .read_to_string()
-        .map_err(|error| format!("the token endpoint: {error}"))?;
+    let failed = |error| format!("the token endpoint: {}", http::describe_error(&agent, &error));
+    let mut response = response.map_err(failed)?;
+    let text = response.body_mut().read_to_string().map_err(failed)?;
     if response.status().is_success() {
         return Ok(text);
     }

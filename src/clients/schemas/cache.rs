@@ -124,8 +124,10 @@ impl SchemaCache {
             request = request.header("Authorization", login.reveal());
         }
 
-        let failed =
-            |error: ureq::Error| format!("the schema registry at {url} does not answer: {error}");
+        let failed = |error: ureq::Error| {
+            let reason = http::describe_error(&self.agent, &error);
+            format!("the schema registry at {url} does not answer: {reason}")
+        };
         let response = match body {
             Some(body) => {
                 let request = request.method("POST").header("Content-Type", "application/json");

@@ -60,9 +60,9 @@ fn fetch_key_set(url: &str) -> Result<String, String> {
         return Err(format!("{url} begins with none of https://, http:// and file:"));
     }
 
-    let failed = |error: ureq::Error| format!("{url}: {error}");
-    let mut response =
-        http::build_agent(url, None, FETCH_TIMEOUT)?.get(url).call().map_err(failed)?;
+    let agent = http::build_agent(url, None, FETCH_TIMEOUT)?;
+    let failed = |error: ureq::Error| format!("{url}: {}", http::describe_error(&agent, &error));
+    let mut response = agent.get(url).call().map_err(failed)?;
     if !response.status().is_success() {
         return Err(format!("{url} answers with {}", response.status()));
     }
