@@ -462,6 +462,18 @@ fn only_a_number_without_quotes_loses_its_underscores() {
 }
 
 #[test]
+fn an_integer_above_64_bits_keeps_its_digits() {
+    let documents = yaml::parse_documents(
+        "108234567890123456789: [-9223372036854775809, 18_446_744_073_709_551_616, 1]",
+    );
+    let expected: yaml_serde::Value = yaml_serde::from_str(
+        "'108234567890123456789': ['-9223372036854775809', '18446744073709551616', 1]",
+    )
+    .expect("YAML");
+    assert_eq!(documents, Ok(vec![expected]));
+}
+
+#[test]
 fn of_several_default_files_the_one_that_compose_prefers_is_read() {
     let service =
         |port: u16| format!("services: {{k: {{image: apache/kafka, ports: ['{port}:9092']}}}}");

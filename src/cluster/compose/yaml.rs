@@ -1,13 +1,10 @@
 //! Parses the documents of a YAML file, within limits.
 //!
-//! Invariant: the size after the expansion of aliases is counted before anything is built.
+//! Invariant: the size after the expansion of aliases is counted while the values are built.
 
-use serde::Deserialize;
-use serde::de::{
-    self, DeserializeSeed, EnumAccess, IgnoredAny, MapAccess, SeqAccess, VariantAccess, Visitor,
-};
-use std::collections::BTreeSet;
+use serde::de::{self, DeserializeSeed, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor};
 use std::fmt;
+use yaml_serde::value::{Tag, TaggedValue};
 use yaml_serde::{Deserializer, Mapping, Value};
 
 /// The most memory of a file's values, and what a value takes besides its text, in bytes.
@@ -37,30 +34,15 @@ pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
         ));
     }
 
-    let invalid = |error| format!("{error}. Docker Compose refuses it too: correct that line");
-    let mut scan = ValueScan {
-        text,
-        bytes_left: EXPANDED_BYTES_MAX,
-        is_key: false,
-        separators: BTreeSet::new(),
-    };
-    Deserializer::from_str(text)
-        .try_for_each(|document| (&mut scan).deserialize(document))
-        .map_err(invalid)?;
+    let mut builder = ValueBuilder { text, bytes_left: Some(EXPANDED_BYTES_MAX), is_key: false };
+    let documents: Result<Vec<Value>, _> =
+        Deserializer::from_str(text).map(|document| (&mut builder).deserialize(document)).collect();
+    let mut documents = documents.map_err(|error| match builder.bytes_left {
+        Some(_) => format!("{error}. Docker Compose refuses it too: correct that line"),
+        // That limit is ours.
+        None => error.to_string(),
+    })?;
 
-    // Compose reads `5_000` as a number, as YAML 1.1 does. The library reads a text, which looks
-    // like a quoted one afterwards.
-    let without_separators: String = text
-        .char_indices()
-        .filter(|(offset, _)| !scan.separators.contains(offset))
-        .map(|(_, letter)| letter)
-        .collect();
-
-    let text = without_separators.as_str();
-    let mut documents = Deserializer::from_str(text)
-        .map(Value::deserialize)
-        .collect::<Result<Vec<_>, _>>()
-        .map_err(invalid)?;
     documents.retain(|document| !document.is_null());
     documents.iter_mut().for_each(merge_keys);
     Ok(documents)
@@ -82,103 +64,136 @@ fn has_too_many_brackets(text: &str) -> bool {
     text.matches(['[', '{']).count() > BRACKETS_MAX
 }
 
-/// Visits every value, fails when they have used up its bytes, and finds the underscores in
-/// numbers.
-struct ValueScan<'a> {
+/// Builds values as Compose reads them, and fails when they have used up its bytes. The library's
+/// own [`Value`] has no such limit, refuses integers above 64 bits, and takes `5_000` for a text.
+struct ValueBuilder<'a> {
     text: &'a str,
-    bytes_left: usize,
+    /// `None` once the limit is exceeded.
+    bytes_left: Option<usize>,
     /// Whether the current value is the key of a mapping.
     is_key: bool,
-    /// The offsets of those underscores in `text`.
-    separators: BTreeSet<usize>,
 }
 
-impl ValueScan<'_> {
+impl ValueBuilder<'_> {
     fn spend<E: de::Error>(&mut self, bytes: usize) -> Result<(), E> {
-        let left = self.bytes_left.checked_sub(bytes);
-        self.bytes_left =
-            left.ok_or_else(|| E::custom("its aliases expand to more than 32 MiB"))?;
-        Ok(())
+        self.bytes_left = self.bytes_left.and_then(|left| left.checked_sub(bytes));
+        match self.bytes_left {
+            Some(_) => Ok(()),
+            None => Err(E::custom("its aliases expand to more than 32 MiB")),
+        }
     }
 
-    /// Notes the underscores of a scalar, which is a slice of the text, if it is a number without
-    /// quotes.
-    fn find_separators(&mut self, scalar: &str) {
+    /// Whether a scalar, which is a slice of the text, is a number with underscores and without
+    /// quotes, as YAML 1.1 has them.
+    fn is_separated_number(&self, scalar: &str) -> bool {
         let digits = scalar.trim_start_matches(['-', '+']);
         let is_number = digits.starts_with(|first: char| first.is_ascii_digit())
             && digits.bytes().all(|byte| byte.is_ascii_digit() || b"_.".contains(&byte))
             && digits.matches('.').count() <= 1;
-        if self.is_key || !is_number {
-            return;
+        if self.is_key || !is_number || !digits.contains('_') {
+            return false;
         }
 
         let start = scalar.as_ptr().addr().wrapping_sub(self.text.as_ptr().addr());
-        let Some(before) = self.text.get(..start) else { return };
-        if !before.ends_with(['"', '\'']) && !before.trim_end().ends_with("!!str") {
-            self.separators.extend(scalar.match_indices('_').map(|(offset, _)| start + offset));
-        }
+        let Some(before) = self.text.get(..start) else { return false };
+        !before.ends_with(['"', '\'']) && !before.trim_end().ends_with("!!str")
     }
 }
 
-impl<'de> DeserializeSeed<'de> for &mut ValueScan<'_> {
-    type Value = ();
+impl<'de> DeserializeSeed<'de> for &mut ValueBuilder<'_> {
+    type Value = Value;
 
-    fn deserialize<D: de::Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+    fn deserialize<D: de::Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
         self.spend(VALUE_BYTES)?;
         deserializer.deserialize_any(self)
     }
 }
 
-macro_rules! accept_scalars {
-    ($($method:ident($($type:ty)?)),*) => {
-        $(fn $method<E: de::Error>(self $(, _: $type)?) -> Result<(), E> { Ok(()) })*
+macro_rules! convert_scalars {
+    ($($method:ident($type:ty) => $convert:expr),*) => {
+        $(fn $method<E: de::Error>(self, scalar: $type) -> Result<Value, E> { Ok($convert(scalar)) })*
     };
 }
 
-impl<'de> Visitor<'de> for &mut ValueScan<'_> {
-    type Value = ();
+/// An integer that [`Value`] cannot hold, as a text with all its digits.
+fn long_integer(number: impl fmt::Display) -> Value {
+    Value::String(number.to_string())
+}
+
+impl<'de> Visitor<'de> for &mut ValueBuilder<'_> {
+    type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a value")
     }
 
-    accept_scalars!(
-        visit_unit(),
-        visit_none(),
-        visit_bool(bool),
-        visit_i64(i64),
-        visit_u64(u64),
-        visit_f64(f64)
+    convert_scalars!(
+        visit_bool(bool) => Value::from,
+        visit_i64(i64) => Value::from,
+        visit_u64(u64) => Value::from,
+        visit_f64(f64) => Value::from,
+        visit_i128(i128) => long_integer,
+        visit_u128(u128) => long_integer
     );
 
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<(), E> {
-        self.spend(text.len())
+    fn visit_unit<E: de::Error>(self) -> Result<Value, E> {
+        Ok(Value::Null)
     }
 
-    fn visit_borrowed_str<E: de::Error>(self, text: &'de str) -> Result<(), E> {
-        self.find_separators(text);
-        self.spend(text.len())
+    fn visit_none<E: de::Error>(self) -> Result<Value, E> {
+        Ok(Value::Null)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        while items.next_element_seed(&mut *self)?.is_some() {}
-        Ok(())
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Value, E> {
+        self.spend(text.len())?;
+        Ok(Value::from(text))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<(), A::Error> {
+    fn visit_borrowed_str<E: de::Error>(self, text: &'de str) -> Result<Value, E> {
+        if !self.is_separated_number(text) {
+            return self.visit_str(text);
+        }
+        self.spend(text.len())?;
+        self.deserialize(Deserializer::from_str(&text.replace('_', ""))).map_err(E::custom)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
+        let mut sequence = Vec::new();
+        while let Some(item) = items.next_element_seed(&mut *self)? {
+            sequence.push(item);
+        }
+        Ok(Value::Sequence(sequence))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
+        let mut mapping = Mapping::new();
         loop {
             self.is_key = true;
             let key = entries.next_key_seed(&mut *self)?;
             self.is_key = false;
-            if key.is_none() {
-                return Ok(());
+
+            let Some(key) = key else { return Ok(Value::Mapping(mapping)) };
+            if mapping.contains_key(&key) {
+                let name = key.as_str().map(|name| format!(" with key {name:?}"));
+                return Err(de::Error::custom(format!(
+                    "duplicate entry{}",
+                    name.unwrap_or_default()
+                )));
             }
-            entries.next_value_seed(&mut *self)?;
+            mapping.insert(key, entries.next_value_seed(&mut *self)?);
         }
     }
 
-    fn visit_enum<A: EnumAccess<'de>>(self, tagged: A) -> Result<(), A::Error> {
-        tagged.variant::<IgnoredAny>()?.1.newtype_variant_seed(self)
+    fn visit_enum<A: EnumAccess<'de>>(self, tagged: A) -> Result<Value, A::Error> {
+        let (tag, content) = tagged.variant::<String>()?;
+        self.spend(tag.len())?;
+        let value = content.newtype_variant_seed(self)?;
+
+        // `Tag::new` panics without a name.
+        if tag.is_empty() {
+            return Ok(value);
+        }
+        Ok(Value::Tagged(Box::new(TaggedValue { tag: Tag::new(tag), value })))
     }
 }
 
