@@ -11,12 +11,11 @@ use super::key_names::key_event_for_name;
 use super::regions::{Regions, Target};
 use super::scene::LinkDots;
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
-use ratatui::buffer::{Buffer, Cell};
+use ratatui::buffer::{Buffer, Cell, CellWidth};
 use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
 use std::borrow::Cow;
 use unicode_segmentation::UnicodeSegmentation;
-use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// Text and its style.
 pub type StyledText<'t> = (Cow<'t, str>, Style);
@@ -54,7 +53,29 @@ pub fn styled<'t>(text: impl Into<Cow<'t, str>>, style: Style) -> StyledText<'t>
 
 /// The width of a text in cells.
 pub fn width(text: &str) -> u16 {
-    u16::try_from(text.width()).unwrap_or(u16::MAX)
+    let is_plain = text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic());
+    let cells = if is_plain { text.len() } else { graphemes(text).map(grapheme_width).sum() };
+    u16::try_from(cells).unwrap_or(u16::MAX)
+}
+
+/// The graphemes of a text, which ratatui measures and draws one by one. The width of one is not
+/// the sum of its characters: the sign U+26A0 has one cell, and two with U+FE0F after it.
+pub(crate) fn graphemes(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        // Most texts are ASCII, which needs no search. Each byte of CR LF then stands alone.
+        let length = match text.as_bytes() {
+            [first, second, ..] if first.is_ascii() && second.is_ascii() => 1,
+            _ => text.graphemes(true).next()?.len(),
+        };
+        let (grapheme, rest) = text.split_at(length);
+        text = rest;
+        Some(grapheme)
+    })
+}
+
+/// The cells of one grapheme. ratatui leaves out control characters.
+pub(crate) fn grapheme_width(grapheme: &str) -> usize {
+    if grapheme.contains(char::is_control) { 0 } else { grapheme.cell_width().into() }
 }
 
 /// The first of some texts, the longest first, that fits in `cells`; else the last one.
@@ -96,19 +117,19 @@ fn truncate_keeping_suffix(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, s
         return truncate_end(text, cells);
     }
 
-    let tail = &text[text.len() - fitting_byte_len(text.chars().rev(), tail_cells)..];
-    let head = &text[..fitting_byte_len(text.chars(), cells - 1 - width(tail))];
+    let tail = &text[text.len() - fitting_byte_len(text.graphemes(true).rev(), tail_cells)..];
+    let head = &text[..fitting_byte_len(graphemes(text), cells - 1 - width(tail))];
     Cow::Owned(format!("{head}…{tail}"))
 }
 
-/// The length of the first characters that fit into some cells, in bytes.
-fn fitting_byte_len(characters: impl Iterator<Item = char>, cells: u16) -> usize {
+/// The length of the first graphemes that fit into some cells, in bytes.
+fn fitting_byte_len<'t>(graphemes: impl Iterator<Item = &'t str>, cells: u16) -> usize {
     let mut used = 0;
-    let fits = |one: &char| {
-        used += one.width().unwrap_or(0);
+    let fits = |grapheme: &&str| {
+        used += grapheme_width(grapheme);
         used <= usize::from(cells)
     };
-    characters.take_while(fits).map(char::len_utf8).sum()
+    graphemes.take_while(fits).map(str::len).sum()
 }
 
 /// The units that stay with the number before them.
@@ -123,12 +144,12 @@ fn kept_byte_len(text: &str, cells: u16) -> Option<usize> {
     if text.len() <= usize::from(cells) {
         return None;
     }
-    let overflow = &text[fitting_byte_len(text.chars(), cells)..];
+    let overflow = &text[fitting_byte_len(graphemes(text), cells)..];
     if !overflow.contains(|one: char| one.is_alphanumeric() || one == '%') || width(text) <= cells {
         return None;
     }
 
-    let room = fitting_byte_len(text.chars(), cells.saturating_sub(1));
+    let room = fitting_byte_len(graphemes(text), cells.saturating_sub(1));
     let (start, word) =
         text.split_word_bound_indices().find(|(start, word)| start + word.len() > room)?;
     let is_number = |word: &str| word.starts_with(|first: char| first.is_ascii_digit());
@@ -165,7 +186,7 @@ pub(crate) fn truncate_end(text: &str, cells: u16) -> Cow<'_, str> {
         _ if cells == 0 => "".into(),
         Some(kept) => format!("{}…", &text[..kept]).into(),
         None if width(text) <= cells => text.into(),
-        None => text[..fitting_byte_len(text.chars(), cells)].into(),
+        None => text[..fitting_byte_len(graphemes(text), cells)].into(),
     }
 }
 
@@ -187,9 +208,11 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
     // After the last blank of the part, and the cells up to there.
     let mut blank = None;
 
-    for (at, character) in text.char_indices() {
-        let wide = character.width().unwrap_or(0);
-        if used + wide > usize::from(cells) && at > begin {
+    let mut at = 0;
+    for grapheme in graphemes(text) {
+        let wide = grapheme_width(grapheme);
+        // What is left after a break at a blank may still be too long with a wide grapheme.
+        while used + wide > usize::from(cells) && at > begin {
             let (end, filled) = blank.take().unwrap_or((at, used));
             parts.push(&text[begin..end]);
             begin = end;
@@ -197,8 +220,9 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
         }
 
         used += wide;
-        if character == ' ' {
-            blank = Some((at + 1, used));
+        at += grapheme.len();
+        if grapheme == " " {
+            blank = Some((at, used));
         }
     }
 
@@ -217,7 +241,7 @@ pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
         let mut line = String::new();
         let mut used = 0;
         for word in paragraph.split_whitespace() {
-            if !line.is_empty() && used + 1 + word.width() > available {
+            if !line.is_empty() && used + 1 + usize::from(width(word)) > available {
                 lines.push(std::mem::take(&mut line));
                 used = 0;
             }
@@ -232,7 +256,7 @@ pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
                     used = 0;
                 }
                 line.push_str(part);
-                used += part.width();
+                used += usize::from(width(part));
             }
         }
         lines.push(line);
@@ -679,6 +703,30 @@ pub(crate) fn escape_unprintable(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_text_is_measured_and_broken_as_ratatui_draws_it() {
+        let area = Rect::new(0, 0, 80, 1);
+        let drawn = |text: &str| {
+            Buffer::empty(area).set_stringn(0, 0, text, usize::MAX, Style::default()).0
+        };
+        // A sign with an emoji's selector, a family, a keycap, a flag, an Arabic ligature, and
+        // halfwidth katakana.
+        let signs = ["⚠\u{fe0f}", "👨\u{200d}👩\u{200d}👧", "1\u{fe0f}\u{20e3}", "🇨🇭", "لا", "ｶﾞ"];
+
+        for sign in signs {
+            let text = format!(" {sign}{sign} w1 {sign} abcd{sign}");
+            assert_eq!(width(&text), drawn(&text), "{sign}");
+            for cells in 4..12 {
+                let parts = split_to_width(&text, cells);
+                assert_eq!(parts.concat(), text);
+                assert!(parts.iter().all(|part| drawn(part) <= cells), "{parts:?}");
+                assert!(wrap(&text, cells).iter().all(|line| drawn(line) <= cells), "{sign}");
+                assert!(drawn(&truncate_end(&text, cells)) <= cells, "{sign}");
+                assert!(drawn(&truncate_partition_name(&text, cells)) <= cells, "{sign}");
+            }
+        }
+    }
 
     #[test]
     fn names_keep_their_end() {

@@ -3,10 +3,9 @@
 //!
 //! Invariants: different names get different texts, and a wider column shows no less of them.
 
-use crate::pen::{longest_fitting, truncate_end, width};
+use crate::pen::{grapheme_width, graphemes, longest_fitting, truncate_end, width};
 use std::borrow::Cow;
 use std::ops::Range;
-use unicode_width::UnicodeWidthChar;
 
 /// The characters that end a word of a name.
 const SEPARATORS: [char; 6] = ['.', '-', '_', '/', ':', ' '];
@@ -128,7 +127,7 @@ pub(crate) fn shorten_names(names: Vec<Cow<'_, str>>, cells: u16) -> Vec<Cow<'_,
         return names;
     }
 
-    let characters: Vec<Vec<char>> = names.iter().map(|name| name.chars().collect()).collect();
+    let characters: Vec<Vec<&str>> = names.iter().map(|name| graphemes(name).collect()).collect();
     let mut texts = names.clone();
     for (text, own) in texts.iter_mut().zip(&characters).filter(|(text, _)| width(text) > cells) {
         *text = keep_characters(own, characters_by_importance(own, &characters), cells).into();
@@ -151,14 +150,16 @@ pub(crate) fn shorten_names(names: Vec<Cow<'_, str>>, cells: u16) -> Vec<Cow<'_,
     texts
 }
 
-/// The indexes of a name's characters, the most important first. An index can occur several times.
-fn characters_by_importance(name: &[char], all: &[Vec<char>]) -> impl Iterator<Item = usize> {
+/// The indexes of a name's graphemes, the most important first. An index can occur several times.
+fn characters_by_importance(name: &[&str], all: &[Vec<&str>]) -> impl Iterator<Item = usize> {
     let last = name.len() - 1;
     let word_at = |index: usize| {
-        let start =
-            name[..index].iter().rposition(|one| SEPARATORS.contains(one)).map_or(0, |at| at + 1);
+        let start = name[..index]
+            .iter()
+            .rposition(|one| one.starts_with(SEPARATORS))
+            .map_or(0, |at| at + 1);
         let length =
-            name[index..].iter().skip(1).take_while(|one| !SEPARATORS.contains(one)).count();
+            name[index..].iter().skip(1).take_while(|one| !one.starts_with(SEPARATORS)).count();
         (start..=index).rev().chain(index + 1..=index + length)
     };
 
@@ -171,13 +172,13 @@ fn characters_by_importance(name: &[char], all: &[Vec<char>]) -> impl Iterator<I
     differences.dedup();
 
     // The first character stays, because a leading `…` means the folded prefix.
-    let first = usize::from(name[0] == '…').min(last);
+    let first = usize::from(name[0] == "…").min(last);
     let words = differences.clone().into_iter().chain([last, first]).flat_map(word_at);
     (0..=first).chain(differences).chain(words).chain((0..=last).rev())
 }
 
 /// As many characters as fit, in this order of importance, with `…` for each gap.
-fn keep_characters(name: &[char], order: impl Iterator<Item = usize>, cells: u16) -> String {
+fn keep_characters(name: &[&str], order: impl Iterator<Item = usize>, cells: u16) -> String {
     let mut is_kept = vec![false; name.len()];
     let mut used = 1;
     for index in order {
@@ -189,7 +190,7 @@ fn keep_characters(name: &[char], order: impl Iterator<Item = usize>, cells: u16
         let has_gap_before = index > 0 && !is_kept[index - 1];
         let has_gap_after = is_kept.get(index + 1) == Some(&false);
         let needed = used
-            + name[index].width().unwrap_or(0)
+            + grapheme_width(name[index])
             + usize::from(has_gap_before)
             + usize::from(has_gap_after)
             - 1;
@@ -205,8 +206,8 @@ fn keep_characters(name: &[char], order: impl Iterator<Item = usize>, cells: u16
         // A gap of one narrow character saves nothing.
         let is_single_gap =
             index > 0 && is_kept[index - 1] && is_kept.get(index + 1) != Some(&false);
-        if is_kept[index] || (is_single_gap && character.width() == Some(1)) {
-            text.push(*character);
+        if is_kept[index] || (is_single_gap && grapheme_width(character) == 1) {
+            text.push_str(character);
         } else if index == 0 || is_kept[index - 1] {
             text.push('…');
         }

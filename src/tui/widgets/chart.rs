@@ -3,13 +3,13 @@
 //!
 //! Not here: exact values, which a table shows.
 
+use crate::pen::{self, grapheme_width, graphemes};
 use jiff::Timestamp;
 use kafkarium_command::values::parse_timestamp;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::symbols::Marker;
 use ratatui::widgets::{Axis, Chart, Dataset, GraphType, Widget};
-use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// The most columns for the label of a bar.
 const LABEL_MAX: usize = 30;
@@ -53,15 +53,15 @@ fn format_number(number: f64) -> String {
 
 /// The part of a text that fits.
 fn truncate_text(text: &str, width: usize) -> String {
-    if text.width() <= width {
+    if usize::from(pen::width(text)) <= width {
         return text.to_owned();
     }
     let mut taken = 0;
-    let fits = |character: &char| {
-        taken += character.width().unwrap_or(0);
+    let fits = |grapheme: &&str| {
+        taken += grapheme_width(grapheme);
         taken < width
     };
-    text.chars().take_while(fits).chain(['…']).collect()
+    graphemes(text).take_while(fits).chain(["…"]).collect()
 }
 
 /// Draws values in this many columns. A line has `height` rows, and each bar has one.
@@ -78,7 +78,8 @@ pub fn render_chart(points: &[ChartPoint], title: &str, width: u16, height: u16)
 }
 
 fn render_bar_chart(points: &[ChartPoint], width: usize) -> Vec<String> {
-    let label = points.iter().map(|point| point.label.width()).max().unwrap_or(0).min(LABEL_MAX);
+    let widest = points.iter().map(|point| pen::width(&point.label)).max().unwrap_or(0);
+    let label = usize::from(widest).min(LABEL_MAX);
     let figures: Vec<String> = points.iter().map(|point| format_number(point.value)).collect();
     let figure = figures.iter().map(String::len).max().unwrap_or(0);
     let available = width.saturating_sub(label + figure + 4).max(8);
@@ -88,7 +89,7 @@ fn render_bar_chart(points: &[ChartPoint], width: usize) -> Vec<String> {
         let part = if most > 0.0 { point.value.max(0.0) / most } else { 0.0 };
         let eighths = (part * available as f64 * 8.0).round() as usize;
         let name = truncate_text(&point.label, label);
-        let gap = " ".repeat(label - name.width());
+        let gap = " ".repeat(label - usize::from(pen::width(&name)));
         let bar = "█".repeat(eighths / 8) + EIGHTHS[eighths % 8];
         format!("{name}{gap}  {value:>figure$}  {bar}").trim_end().to_owned()
     };
@@ -139,6 +140,7 @@ mod tests {
         );
         assert_eq!(drawn, ["Berlin  40  ██████████████", "Bern    10  ███▌", "Rome     0"]);
         assert_eq!(truncate_text("Llanfairpwllgwyngyll", 6), "Llanf…");
+        assert_eq!(truncate_text(&"⚠\u{fe0f}".repeat(9), 6), "⚠\u{fe0f}⚠\u{fe0f}…");
     }
 
     #[test]

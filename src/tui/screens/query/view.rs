@@ -18,7 +18,7 @@ use crate::layout::ScreenLayout;
 use crate::list::{ListFocus, scroll_offset_for};
 use crate::model::Model;
 use crate::numbers::{format_count, pluralize};
-use crate::pen::{KEY_GAP, Pen, StyledText, styled};
+use crate::pen::{KEY_GAP, Pen, StyledText, graphemes, styled, width};
 use crate::text_input::draw_input;
 use crate::theme::ColorRole;
 use crate::widgets::chart::{ChartPoint, parse_x_value, render_chart};
@@ -26,7 +26,6 @@ use crate::widgets::panel::{Panel, inside};
 use kafkarium_view::{ClusterView, SqlCell, SqlResult};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
-use unicode_width::UnicodeWidthChar;
 
 /// The most rows of a query; of a longer one those around the cursor.
 const LINES_MAX: usize = 8;
@@ -43,27 +42,31 @@ fn wrap_input(query: &SqlScreen, cells: u16) -> WrappedEditorText {
     let mut at = 0;
     let mut cursor = (0, 0);
 
-    for (index, character) in query.input.value().chars().enumerate() {
-        let wide = character.width().unwrap_or(0) as u16;
-        if character != '\n' && at + wide > cells {
+    // The cursor counts characters, and a grapheme may have several.
+    let mut index = 0;
+    for grapheme in graphemes(query.input.value()) {
+        let wide = width(grapheme);
+        let next_index = index + grapheme.chars().count();
+        if grapheme != "\n" && at + wide > cells {
             rows.push(String::new());
             at = 0;
         }
-        if index == query.input.cursor() {
+        if (index..next_index).contains(&query.input.cursor()) {
             cursor = (rows.len() - 1, at);
         }
+        index = next_index;
 
-        if character == '\n' {
+        if grapheme == "\n" {
             rows.push(String::new());
             at = 0;
         } else {
-            rows.last_mut().expect("there is one").push(character);
+            rows.last_mut().expect("there is one").push_str(grapheme);
             at += wide;
         }
     }
 
     // A cursor at the end needs a cell of its own.
-    if query.input.cursor() >= query.input.value().chars().count() {
+    if query.input.cursor() >= index {
         if at == cells {
             rows.push(String::new());
             at = 0;
