@@ -98,6 +98,20 @@ fn keys_of_the_screen_submit_commands() {
 }
 
 #[test]
+fn the_consumer_of_another_program_gets_no_offer_to_pause_it() {
+    let mut console = groups_console(Scenario::Healthy, dark(), 160, 45, "");
+    console.press(KeyCode::Enter);
+    assert!(!console.text().contains("p pause"), "{}", console.text());
+
+    console.keys("pp");
+    assert_shows(&console.text(), &["Only consumers that kafkarium has started"]);
+    console.keys("x");
+    assert_shows(&console.text(), &["Group billing"]);
+    assert!(!console.text().contains("consume pause"), "{}", console.text());
+    assert_eq!(console.cluster.submitted, [""; 0]);
+}
+
+#[test]
 fn w_explains_the_selected_group_unless_that_hides_an_alarm() {
     let explained = |scenario, keys| {
         let mut console = groups_console(scenario, dark(), 120, 36, keys);

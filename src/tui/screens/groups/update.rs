@@ -22,8 +22,8 @@ use crate::update::changes;
 use crate::update::toasts::{dismiss_notices, show_refusal, show_toast};
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, quote_word};
 use kafkarium_view::{
-    GroupDetail, GroupMember, GroupPartitionView, GroupsScreenData, TailStart, TopicTailRequest,
-    TransactionRow,
+    GroupDetail, GroupMember, GroupPartitionView, GroupsScreenData, OwnClient, TailStart,
+    TopicTailRequest, TransactionRow,
 };
 use std::sync::Arc;
 
@@ -129,6 +129,23 @@ pub(crate) fn selected_group(model: &Model) -> Option<&GroupDetail> {
 
 pub(super) fn selected_member(model: &Model) -> Option<&GroupMember> {
     member_list(model, &model.view, selected_group(model)?).selected_row().copied()
+}
+
+/// The selected member, if it is a consumer that commands can pause, slow or kill.
+fn selected_own_member(model: &Model) -> Option<&GroupMember> {
+    let group = selected_group(model)?;
+    let member = selected_member(model)?;
+    let is_member = |client: &OwnClient| {
+        client.name == member.client && client.group.as_ref() == Some(&group.name)
+    };
+
+    // An incident has started its consumers itself, and its view does not list them.
+    (conceals_cause(model) || model.view.own_clients.iter().any(is_member)).then_some(member)
+}
+
+fn conceals_cause(model: &Model) -> bool {
+    let incident = model.view.lesson.as_ref().and_then(|lesson| lesson.incident);
+    incident.is_some_and(|phase| phase.conceals_cause())
 }
 
 /// The selected partition, at first the one with the largest lag.
@@ -237,9 +254,10 @@ pub(super) fn has_actions(model: &Model) -> bool {
 /// The commands on the selected group, member or transaction.
 pub(super) fn actions(model: &Model) -> Actions {
     let actions = match model.groups.pane {
-        GroupsPane::Members => {
-            selected_member(model).map(|member| changes::consumer_actions(&member.client))
-        }
+        GroupsPane::Members => match selected_own_member(model) {
+            Some(member) => Some(changes::consumer_actions(&member.client)),
+            None => selected_name(model).map(group_actions),
+        },
         GroupsPane::Transactions => selected_transaction(model).map(|transaction| Actions {
             title: format!("Transaction {}", transaction.id),
             items: vec![
@@ -356,7 +374,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
     let group = selected_group(model)?;
     if model.groups.pane == GroupsPane::Members {
-        return selected_member(model)
+        return selected_own_member(model)
             .map(|member| (&*member.client, paused::is_paused(&model.view, group, member)));
     }
     let newest = |group| paused::paused_consumers(&model.view, group).next();
@@ -365,11 +383,15 @@ pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
 
 /// Pauses one of the program's own consumers after showing the effect, or resumes it.
 pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
-    let Some((name, is_paused)) = pause_target(model) else { return Vec::new() };
+    let Some((name, is_paused)) = pause_target(model) else {
+        if model.groups.pane != GroupsPane::Members {
+            return Vec::new();
+        }
+        return show_refusal(model, "Only consumers that kafkarium has started can be paused.");
+    };
     let name = name.to_owned();
 
-    let incident = model.view.lesson.as_ref().and_then(|lesson| lesson.incident);
-    if incident.is_some_and(|phase| phase.conceals_cause()) {
+    if conceals_cause(model) {
         // The view of an incident has no faults, so the user has to choose.
         return changes::open_menu(model, changes::consumer_actions(&name));
     }
