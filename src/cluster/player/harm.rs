@@ -64,6 +64,19 @@ impl RecordHarm {
         }
     }
 
+    /// The counts that `checks` cover, in a sentence; `None` if they cover none.
+    pub(super) fn summary(self, checks: &[StandardCheck]) -> Option<String> {
+        let kinds = [
+            (StandardCheck::Records, self.lost, "lost with a replica or topic"),
+            (StandardCheck::Retention, self.deleted, "removed from the start of a log"),
+            (StandardCheck::Offsets, self.skipped, "skipped by a commit"),
+        ];
+
+        let counted = kinds.iter().filter(|(check, ..)| checks.contains(check));
+        let counts = Vec::from_iter(counted.map(|(_, count, fate)| format!("{count} {fate}")));
+        (!counts.is_empty()).then(|| format!("Acknowledged records: {}.", counts.join(", ")))
+    }
+
     /// Each kind of harm with its check: `12 acknowledged records lost`.
     pub(super) fn findings(self) -> impl Iterator<Item = (StandardCheck, String)> {
         let kinds = [

@@ -9,7 +9,9 @@ use super::harm::{self, RecordHarm};
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer};
 use super::shortcuts::{Shortcut, shortcuts};
-use kafkarium_command::{Command, ElectCommand, ProduceOrStopCommand, StatusOptions, parse_line};
+use kafkarium_command::{
+    Command, DiskFaultCommand, ElectCommand, ProduceOrStopCommand, StatusOptions, parse_line,
+};
 use kafkarium_view::FaultId;
 use kafkarium_view::incident_model::StandardCheck;
 use kafkarium_view::inventory::ClusterInventory;
@@ -40,6 +42,10 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
         Command::Rewind { .. } | Command::Branch | Command::Step { .. } => {
             Some("an operator cannot go back in time: g on screen 9 starts the incident again")
         }
+        // It would replace a slow disk of the incident with one that is just fast enough.
+        Command::Disk(DiskFaultCommand::Slow { .. }) => {
+            Some("an operator has no such command: a disk can only be replaced")
+        }
         Command::Chaos { .. }
         | Command::Plant { .. }
         | Command::Demo
@@ -58,6 +64,20 @@ fn command_for_learner(line: &LessonScriptLine) -> Option<String> {
         return Some(Command::Produce(ProduceOrStopCommand::Records(produce)).to_string());
     }
     line.typed_command().map(str::to_owned)
+}
+
+/// What the cluster does if a line with a condition fails, in a clause; `None` for other lines.
+fn describe_failed_condition(line: &LessonScriptLine) -> Option<String> {
+    let LessonScriptAction::Command(command) = &line.action else { return None };
+    let (opening, predicate) = match (&**command, line.must_fail) {
+        (Command::Expect { predicate } | Command::Wait { predicate, .. }, false) => {
+            ("it is not true that", predicate)
+        }
+        (Command::Expect { predicate }, true) => ("it is true that", predicate),
+        (Command::Wait { predicate, .. }, true) => ("it happens that", predicate),
+        _ => return None,
+    };
+    Some(format!("{opening} {}", predicate.to_sentence()))
 }
 
 /// Executes the lines of a shortcut, each with time for the cluster to react. Returns false at the
@@ -270,21 +290,12 @@ impl IncidentPlayer {
         }));
         let Some(mismatch) = mismatch else { return Ok(()) };
 
-        // A learner reads a false condition in words, after the commands that led to it.
-        let condition = played().next_back().and_then(|line| match &line.action {
-            LessonScriptAction::Command(command) if !line.must_fail => match &**command {
-                Command::Expect { predicate } | Command::Wait { predicate, .. } => Some(predicate),
-                _ => None,
-            },
-            _ => None,
-        });
-
+        // A learner reads a condition in words, after the commands that led to it.
+        let finding = played().next_back().and_then(describe_failed_condition);
         let commands = Vec::from_iter(played().filter_map(command_for_learner)).join("; ");
-        let observed = match (condition, commands.is_empty()) {
-            (Some(condition), true) => format!("it is not true that {}", condition.to_sentence()),
-            (Some(condition), false) => {
-                format!("after “{commands}”, it is not true that {}", condition.to_sentence())
-            }
+        let observed = match (finding, commands.is_empty()) {
+            (Some(finding), true) => finding,
+            (Some(finding), false) => format!("after “{commands}”, {finding}"),
             (None, true) => mismatch.actual,
             (None, false) => format!("“{commands}” gives: {}", mismatch.actual),
         };

@@ -302,7 +302,8 @@ impl IncidentProgress {
         parts
     }
 
-    /// The hints used, the wrong answers, the failed checks and the harm done.
+    /// The hints used, the wrong answers, the failed checks, and the records that attempts have
+    /// harmed.
     fn result(&self) -> Paragraph {
         let hints = self.cause_hints_shown + self.repair_hints_shown;
         let counts = [
@@ -312,9 +313,11 @@ impl IncidentProgress {
         ];
         let counts = counts.map(|(count, noun)| format_counted_noun(count, noun)).join(", ");
 
-        let harm: Vec<String> = self.harm.findings().map(|(_, found)| found).collect();
-        let harm = if harm.is_empty() { "none".to_owned() } else { harm.join(", ") };
-        Paragraph::labelled("Your result:", &format!("{counts}. Harm done: {harm}."))
+        let text = match self.harm.summary(&self.player.incident().standard_checks) {
+            Some(records) => format!("{counts}. {records}"),
+            None => format!("{counts}."),
+        };
+        Paragraph::labelled("Your result:", &text)
     }
 
     /// The part of the console that the incident's `cause` names for the replay.

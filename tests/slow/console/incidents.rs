@@ -8,7 +8,7 @@ use kafkarium_player::{IncidentPlayer, initial_timeline};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
-use kafkarium_view::lesson_model::ShownLessonPart;
+use kafkarium_view::lesson_model::{Lesson, ShownLessonPart};
 use kafkarium_view::{ConsoleBackend, IncidentPhase};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -133,6 +133,33 @@ fn an_incident_whose_checks_prove_nothing_fails_its_test() {
     };
     assert_eq!(verify("--within 400ms", "--within 9s"), "doing nothing leaves the symptom");
     assert_eq!(verify("solution\ndisk heal {a}", "solution\nheal"), "heal");
+}
+
+#[test]
+fn a_failed_check_describes_the_cluster_and_no_refusal() {
+    let lesson = kafkarium_lessons::lesson("shipping-stutters").expect("it ships");
+    let player = IncidentPlayer::new(&Arc::new(Lesson::clone(lesson))).expect("an incident");
+    let mut host = initial_timeline(lesson);
+    let baseline = player.start(&mut host).expect("it starts");
+
+    let observed = player.check_repair(&baseline, &mut host).expect_err("no repair").observed;
+    assert!(observed.contains("it happens that") && !observed.contains("refused"), "{observed}");
+}
+
+#[test]
+fn a_learner_cannot_make_a_slow_disk_less_slow() {
+    let mut learner = LessonConsole::new("payments-are-slow", ThemeName::Dark, 80, 24);
+    let refusal = run(&mut learner, "disk slow 1,2,3 100ms").expect_err("it is refused");
+    assert_contains(&refusal, "an operator has no such command");
+}
+
+#[test]
+fn an_open_transaction_outlasts_any_learner() {
+    let mut learner = LessonConsole::new("billing-stands-still", ThemeName::Dark, 80, 24);
+    let listed = run(&mut learner, "transaction list").expect("it is listed");
+    let id = listed.lines().last().and_then(|row| row.split(' ').next()).expect("a transaction");
+    let described = run(&mut learner, &format!("transaction describe {id}")).expect("it exists");
+    assert_contains(&described, "24 h");
 }
 
 #[test]
@@ -296,10 +323,11 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
     let ending = screen(&mut learner).split_whitespace().collect::<Vec<_>>().join(" ");
     let parts = [
         "1 hint, 2 wrong answers, 1 failed check",
-        "acknowledged records lost",
+        "lost with a replica or topic, 0 removed from the start of a log, 0 skipped by a commit",
         "OfflinePartitionsCount",
     ];
     assert!(parts.iter().all(|part| ending.contains(part)), "{ending}");
+    assert!(!ending.contains(": 0 lost with"), "{ending}");
     while phase(&learner) == Some(IncidentPhase::Solved) {
         learner.press(KeyCode::Enter);
     }
