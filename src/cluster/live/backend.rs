@@ -14,7 +14,7 @@ use kafkarium_command::{
 };
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_tasks::console::{ConsoleClientTasks, ConsoleHost, SIM_ONLY_COMMANDS, StartSqlQuery};
-use kafkarium_view::command_history::ClusterCommandHistory;
+use kafkarium_view::command_history::{ClusterCommandHistory, ClusterSetup};
 use kafkarium_view::{
     ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, ConsoleReader,
     NewScramCredential, PredictedCommandEffect, SubmittedCommandId, TopicSummary, ViewChangeLevel,
@@ -243,7 +243,22 @@ impl ConsoleBackend for LiveBackend {
         let topics = inner.host.lock_observer().observer.topic_create_commands();
         let dedicated_controllers =
             u8::try_from(inner.lock_manifest().controllers().len()).unwrap_or(u8::MAX);
+
+        // The data folder may know racks that no option names.
+        let racks: Option<Vec<String>> = {
+            let manifest = inner.lock_manifest();
+            let initial = manifest.brokers().iter().take(inner.options.brokers.into());
+            initial.map(|broker| broker.rack.clone()).collect()
+        };
+        let setup = ClusterSetup {
+            racks: racks.unwrap_or_default().join(",").parse().unwrap_or_default(),
+            timing: inner.options.timing,
+            settings: inner.options.settings.clone(),
+            is_secure: inner.options.is_secure,
+        };
+
         Ok(ClusterCommandHistory {
+            setup,
             topics,
             brokers: inner.options.brokers,
             dedicated_controllers,

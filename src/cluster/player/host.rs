@@ -17,8 +17,10 @@ use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::timeline::{SimTimeline, TimedViolation};
 use kafkarium_sim::world::NodeCounts;
+use kafkarium_view::command_history::ClusterSetup;
 use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long the output of live brokers may take to match the lesson's.
@@ -84,6 +86,12 @@ pub(crate) fn initial_sim_run(lesson: &Lesson) -> SimRun {
     if lesson.is_secure {
         run.world.uses_tls = true;
     }
+    run.setup = Arc::new(ClusterSetup {
+        racks: lesson_racks(lesson),
+        timing: lesson.timing,
+        settings: lesson.settings.clone(),
+        is_secure: lesson.is_secure,
+    });
     run
 }
 

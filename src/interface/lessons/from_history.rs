@@ -8,15 +8,18 @@
 //!
 //! Not here: the file (the console writes it), and explanations, which the user adds.
 
+use crate::header::parse_broker_settings;
+use kafkarium_base::config::Timing;
 use kafkarium_base::format::{capitalize, format_counted_noun};
-use kafkarium_command::values::{ReplicaAssignmentArg, format_duration_arg};
+use kafkarium_base::secrets::is_secret;
+use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg, format_duration_arg};
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, Command, CommandRole, ConfigCommand, ConfigResourceArg,
     ConsumeCommand, DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand,
     TopicCommand,
 };
 use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -318,16 +321,61 @@ fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str
     let title = capitalize(&name.replace(['-', '_'], " "));
     let seed = history.seed.unwrap_or(1);
     let brokers = format_counted_noun(history.brokers, "broker");
-    let live = if history.seed.is_none() { "live: true\n" } else { "" };
-    let controllers = match history.dedicated_controllers {
-        0 => String::new(),
-        count => format!("dedicated-controllers: {count}\n"),
-    };
+    let setup = &history.setup;
 
-    format!(
-        "---\ntitle: {title}\nteaches: how a cluster reacts to {lines}\nneeds: \
-         {brokers}\n{controllers}seed: {seed}\n{live}---\nA cluster of {brokers} starts.\n"
-    )
+    let mut fields = vec![
+        format!("title: {title}"),
+        format!("teaches: how a cluster reacts to {lines}"),
+        format!("needs: {brokers}"),
+    ];
+    if history.dedicated_controllers > 0 {
+        fields.push(format!("dedicated-controllers: {}", history.dedicated_controllers));
+    }
+    // In a header, the name of a rack is one word.
+    let racks = setup.racks.to_string().replace(char::is_whitespace, "-");
+    if !racks.is_empty() {
+        fields.push(format!("racks: {racks}"));
+    }
+    if setup.timing == Timing::Kafka {
+        fields.push("timing: kafka".to_owned());
+    }
+    fields.extend(format_settings(&setup.settings));
+    fields.push(format!("seed: {seed}"));
+    if history.seed.is_none() {
+        fields.push("live: true".to_owned());
+    }
+    if setup.is_secure {
+        fields.push("secure: true".to_owned());
+    }
+
+    format!("---\n{}\n---\nA cluster of {brokers} starts.\n", fields.join("\n"))
+}
+
+/// The field `set`, and a comment with the names of the settings that it must not or cannot hold:
+/// secrets, and values with blanks.
+fn format_settings(settings: &[KeyValueArg]) -> Vec<String> {
+    let latest = BTreeMap::from_iter(settings.iter().map(|one| (one.key.trim(), one.value.trim())));
+
+    let mut written = Vec::new();
+    let mut left_out = Vec::new();
+    for (key, value) in latest {
+        let text = format!("{key}={value}");
+        let is_one_word = !text.contains(char::is_whitespace);
+        if is_one_word && !is_secret(key) && parse_broker_settings(&text).is_ok() {
+            written.push(text);
+        } else {
+            left_out.push(key);
+        }
+    }
+
+    let mut lines = Vec::new();
+    if !written.is_empty() {
+        lines.push(format!("set: {}", written.join(" ")));
+    }
+    if !left_out.is_empty() {
+        lines.push(format!("# The cluster also had these settings: {}", left_out.join(", ")));
+    }
+    lines
 }
 
 /// A command on one line, for a heading or the header.
@@ -389,4 +437,49 @@ fn write_history_entry(
         writeln!(text, "----\n{OUTPUT_PLACEHOLDER}").expect("a string takes it");
     }
     text.push_str("```\n");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_view::command_history::ClusterSetup;
+
+    #[test]
+    fn the_header_describes_the_cluster_without_its_secrets() {
+        let settings = [
+            "num.partitions=2",
+            "delegation.token.secret.key=hunter2",
+            "super.users=User:CN=Ann Lee",
+            "num.partitions=4",
+        ];
+        let kill = CommandHistoryEntry {
+            started_at: Duration::ZERO,
+            ended_at: Duration::ZERO,
+            command: "kill 1".parse().expect("a command"),
+        };
+        let history = ClusterCommandHistory {
+            brokers: 4,
+            dedicated_controllers: 1,
+            setup: ClusterSetup {
+                racks: "a,us east".parse().expect("racks"),
+                timing: Timing::Kafka,
+                settings: settings.map(|text| text.parse().expect("a setting")).into(),
+                is_secure: true,
+            },
+            seed: None,
+            entries: vec![kill],
+            topics: Vec::new(),
+            now: Duration::ZERO,
+        };
+
+        let text = lesson_from_history(&history, "talk").expect("a fault");
+        let lesson = crate::parse_lesson("talk.md", &text).expect("a lesson");
+
+        assert_eq!((lesson.brokers, lesson.dedicated_controllers), (4, 1));
+        assert_eq!((lesson.racks.as_str(), lesson.timing), ("a,us-east", Timing::Kafka));
+        assert_eq!(lesson.settings, history.setup.settings[3..]);
+        assert!(lesson.is_secure && lesson.is_live);
+        assert!(text.contains(": delegation.token.secret.key, super.users\n"), "{text}");
+        assert!(!text.contains("hunter2"), "{text}");
+    }
 }

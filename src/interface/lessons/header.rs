@@ -323,7 +323,7 @@ fn refuse_likely_mistake(name: &str, value: &str) -> Result<(), String> {
 }
 
 /// Settings of the brokers, separated by spaces: each as for `--set`.
-fn parse_broker_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
+pub(crate) fn parse_broker_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
     let mut config = ClusterConfig::for_timing(Timing::Lab, "", 3);
     let setting = |text: &str| {
         let setting = KeyValueArg::from_str(text)?;

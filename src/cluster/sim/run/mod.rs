@@ -34,12 +34,14 @@ use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
 use kafkarium_command::racks::Racks;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::command_history::ClusterSetup;
 use kafkarium_view::ledger;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 pub use idle::IDLE_BROKER_COUNTS;
 
@@ -236,6 +238,8 @@ pub struct SimRun {
     pub checkers: SimInvariantCheckers,
     /// The planned faults, and those of the nemesis so far.
     pub plan: FaultPlan,
+    /// What the brokers of an interactive run were started with, for a saved lesson.
+    pub setup: Arc<ClusterSetup>,
     nemesis: Option<Nemesis>,
     fetch_probe: Option<ReadConsistencyProbe>,
     user_actions: Option<UserActionChecker>,
@@ -428,7 +432,10 @@ impl SimRun {
         let mut world = new_interactive_world(seed, counts, Timing::Lab);
         world.set_log_dir_count(log_dirs);
         world.set_racks(racks);
-        SimRun::start_interactive(world)
+
+        let mut run = SimRun::start_interactive(world);
+        run.setup = Arc::new(ClusterSetup { racks: racks.clone(), ..ClusterSetup::default() });
+        run
     }
 
     /// The same with brokers that have other settings.
@@ -458,6 +465,7 @@ impl SimRun {
             world,
             checkers: SimInvariantCheckers::default(),
             plan: FaultPlan::default(),
+            setup: Arc::default(),
             nemesis: None,
             fetch_probe: None,
             user_actions: None,

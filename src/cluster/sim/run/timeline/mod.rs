@@ -385,6 +385,7 @@ impl SimTimeline {
         ClusterCommandHistory {
             brokers: u8::try_from(self.initial_counts.brokers).unwrap_or(u8::MAX),
             dedicated_controllers: self.initial_counts.dedicated_controllers,
+            setup: self.run.setup.as_ref().clone(),
             seed: Some(seed),
             entries: entries.collect(),
             topics: self.observer().topic_create_commands(),
