@@ -6,7 +6,7 @@
 //! The commands are in one folder for each heading of `--help`. `manual` has those of “This
 //! program”: it writes the manual pages, the generated parts of `docs/`, and the completions of
 //! shells. The commands share `hosting` to start a cluster, `remote` to reach any cluster, `syntax`
-//! for the help and the tips in errors, and `common`.
+//! for the help, and `common`.
 //!
 //! A folder imports only those that follow it in this list (tested): `manual`, `inspect`, `run`,
 //! `learn`, `records`, `operate`, `hosting`, `remote`, `syntax`, `common`. `open`, `--init` and
@@ -38,7 +38,7 @@ use records::{consume, copy, produce, resend, schemas, sql};
 use run::{check, ctl, data, serve, up};
 use std::ffi::OsString;
 use std::process::ExitCode;
-use syntax::{grouped_help, long_help, short_help, tips, trailing_options, version};
+use syntax::{grouped_help, long_help, short_help, trailing_options, version};
 
 const ABOUT: &str = "A Kafka cluster that you can break: real brokers, shown live in the terminal";
 
@@ -210,7 +210,12 @@ pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     }
 
     let args: Vec<_> = [program.clone()].into_iter().chain(words.iter().map(Into::into)).collect();
-    parse_with(&mut grammar, args).map_err(|error| tips::with_tip(error, &words))
+    parse_with(&mut grammar, args).map_err(|error| match words.split_first() {
+        Some((verb, line)) if verb == "ctl" => {
+            habits::tips::with_tip(error, line, Entrance::Language)
+        }
+        _ => habits::tips::with_tip(error, &words, Entrance::Shell),
+    })
 }
 
 /// The grammar for one command line. It has the whole help only if the line may ask for that.

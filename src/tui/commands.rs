@@ -194,7 +194,7 @@ pub(crate) fn complete_arguments(line: &str) -> Option<LineCompletion> {
             ..CompletionCandidate::default()
         })
         .collect();
-    Some(LineCompletion { from, argument: "VALUE".into(), values, allows_other: false })
+    Some(LineCompletion { from, argument: "VALUE".into(), values, ..LineCompletion::default() })
 }
 
 /// The commands in the palette: those of the language, and `help`, which the console runs itself.

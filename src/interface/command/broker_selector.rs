@@ -120,6 +120,11 @@ impl FromStr for BrokerSelector {
             ["killed" | "stopped"] => Ok(BrokerSelector::Killed),
             ["suspended"] => Ok(BrokerSelector::Suspended),
             ["nodes"] => Ok(BrokerSelector::Nodes),
+            ["all"] | ["all", "brokers" | "nodes"] => Err(
+                "`all` is not a broker: write nodes for all of them, killed for those that are \
+                     down, or suspended, as in `kill nodes` and `start killed`"
+                    .to_owned(),
+            ),
             ["follower", "of", partition] => {
                 Ok(BrokerSelector::ReplicasOf(ReplicaSelector::Follower, partition.parse()?))
             }

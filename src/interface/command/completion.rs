@@ -11,6 +11,9 @@ use super::help::COMMAND_TREE;
 use super::predicate::{COMPARISONS, GroupMetric, SUBJECTS};
 use super::quoting::{UnfinishedLine, quote_word};
 use super::values::{CLIENTS_KEYWORD, MutantArg};
+use super::{
+    Command, ConsumeCommand, LoadControlAction, ProduceOrStopCommand, parse_words, split_words,
+};
 use kafka_protocol::messages::ApiKey;
 use kafkarium_base::acl::{Operation, ResourceType};
 use kafkarium_base::injectable::injectable_apis;
@@ -28,6 +31,8 @@ pub struct LineCompletion {
     pub values: Vec<CompletionCandidate>,
     /// Whether other values are valid too, such as a group that does not exist yet.
     pub allows_other: bool,
+    /// A better error than the parser's, which does not know the names in the cluster.
+    pub error: Option<String>,
 }
 
 /// A value for an argument.
@@ -63,6 +68,7 @@ pub trait CommandCompletionSource {
 
 /// Completes the last word of a line.
 pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompletion {
+    let error = explain_client_as_broker(line, names);
     let Some(line) = UnfinishedLine::split(line) else { return LineCompletion::default() };
     let typed = line.typed.as_str();
     let before = Vec::from_iter(line.before.iter().map(String::as_str));
@@ -85,7 +91,43 @@ pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompleti
 
     // A consumer creates a group that does not exist.
     let allows_other = argument == "--group";
-    LineCompletion { from: line.typed_from, argument, values, allows_other }
+    LineCompletion { from: line.typed_from, argument, values, allows_other, error }
+}
+
+/// The error for a line such as `stop demo`, which names a running load or consumer in a command
+/// for brokers.
+fn explain_client_as_broker(line: &str, names: &dyn CommandCompletionSource) -> Option<String> {
+    let words = split_words(line).ok()?;
+    let [verb, client] = words.as_slice() else { return None };
+
+    let name = client.clone();
+    let control = |action| ProduceOrStopCommand::Control { name: client.clone(), action };
+    let (for_load, for_consumer) = match verb.as_str() {
+        "stop" => (
+            ProduceOrStopCommand::Stop { name: Some(name.clone()) },
+            ConsumeCommand::Stop { name: Some(name) },
+        ),
+        "kill" => (control(LoadControlAction::Kill), ConsumeCommand::Kill { name }),
+        "pause" | "suspend" => (control(LoadControlAction::Pause), ConsumeCommand::Pause { name }),
+        "resume" => (control(LoadControlAction::Resume), ConsumeCommand::Resume { name }),
+        _ => return None,
+    };
+
+    // A load and a consumer may have the same name.
+    let is_among = |running: Vec<CompletionCandidate>| running.iter().any(|it| it.text == *client);
+    let mut lines = Vec::new();
+    if is_among(names.load_candidates()) {
+        lines.push(format!("`{}`", Command::Produce(for_load)));
+    }
+    if is_among(names.consumer_candidates()) {
+        lines.push(format!("`{}`", Command::Consume(for_consumer)));
+    }
+
+    // A name such as `controller` means a broker.
+    if lines.is_empty() || parse_words(&words).is_ok() {
+        return None;
+    }
+    Some(format!("`{client}` is a client, not a broker: write {}", lines.join(" or ")))
 }
 
 /// Returns the name of the argument that `typed` begins, and all candidates for it after the words
@@ -409,6 +451,21 @@ mod tests {
 
     fn texts(line: &str) -> Vec<String> {
         completions(line).1
+    }
+
+    #[test]
+    fn a_running_client_in_a_command_for_brokers_gets_its_own_command() {
+        for (line, meant) in [
+            ("stop demo", Some("produce stop demo")),
+            ("kill demo", Some("produce demo --kill")),
+            ("kill orders-app-1", Some("consume kill orders-app-1")),
+            ("suspend orders-app-1 ", Some("consume pause orders-app-1")),
+            ("stop orders", None),
+            ("wipe demo", None),
+        ] {
+            let error = complete(line, &FakeCompletionSource).error;
+            assert_eq!(error.as_deref().and_then(|error| error.split('`').nth(3)), meant, "{line}");
+        }
     }
 
     #[test]

@@ -2,13 +2,14 @@
 //!
 //! Invariants: a line is split as in a POSIX shell (quotes, backslashes, comments after `#`). The
 //! error for an unknown command suggests the most similar one, or else lists all. An error is one
-//! sentence, with the usage if it helps.
+//! sentence, with the shell's tips, and with the usage if it helps.
 //!
 //! Not here: the commands.
 
+use super::habits::tips;
 use super::help::{COMMAND_TREE, build_grammar, command_names};
 use super::pasted_text::explain_pasted_text;
-use super::{Command, habits};
+use super::{BrokerSelector, Command, Entrance, habits};
 use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use kafkarium_base::secrets;
@@ -36,7 +37,7 @@ pub enum CommandParseError {
     UnknownCommand {
         /// The typed command.
         verb: String,
-        /// The most similar command; empty if there is none.
+        /// The command or line that is probably meant; empty if there is none.
         nearest: String,
     },
     /// The command exists, and its arguments are wrong.
@@ -123,9 +124,14 @@ fn match_or_translate(words: &[String]) -> Result<Command, CommandParseError> {
         return Err(from_clap_error(error, words, grammar));
     }
     let translated = habits::translate(grammar, words.to_vec());
-    match_command(grammar, &translated).map_err(|of_translation| match error.kind() {
-        ErrorKind::UnknownArgument => from_clap_error(of_translation, &translated, grammar),
-        _ => from_clap_error(error, words, grammar),
+    match_command(grammar, &translated).map_err(|of_translation| {
+        let has_found_command = error.kind() == ErrorKind::InvalidSubcommand
+            && of_translation.kind() != ErrorKind::InvalidSubcommand;
+        if has_found_command || error.kind() == ErrorKind::UnknownArgument {
+            from_clap_error(of_translation, &translated, grammar)
+        } else {
+            from_clap_error(error, words, grammar)
+        }
     })
 }
 
@@ -182,35 +188,42 @@ fn from_clap_error(
             let noun: Vec<&str> =
                 words.iter().map(String::as_str).take_while(|word| *word != typed).collect();
             let verb = noun.iter().copied().chain([typed.as_str()]).collect::<Vec<_>>().join(" ");
-            let next = words.get(noun.len() + 1).map(String::as_str);
-            CommandParseError::UnknownCommand {
-                nearest: nearest_command(&verb, next, grammar),
-                verb,
-            }
-        }
-        ErrorKind::ArgumentConflict if is_conflict_of(&error, ["--group", "--from"]) => {
-            let reason = format!("--from cannot be used with --group: {GROUP_START_ADVICE}");
-            CommandParseError::Usage { reason, usage: String::new() }
+            let rest = words.get(noun.len() + 1..).unwrap_or_default();
+
+            let nearest = match verb.as_str() {
+                "isolate" | "link isolate" => isolation_line(rest),
+                _ => tips::listed_line(words, &verb, Entrance::Language).unwrap_or_else(|| {
+                    nearest_command(&verb, rest.first().map(String::as_str), grammar)
+                }),
+            };
+            CommandParseError::UnknownCommand { nearest, verb }
         }
         _ => {
             // The first paragraph of clap's message is the reason.
-            let text = error.render().to_string();
-            let reason =
-                text.split("\n\n").next().unwrap_or(&text).trim().trim_start_matches("error: ");
-            let usage = text
-                .lines()
-                .find_map(|line| line.trim().strip_prefix("Usage: "))
-                .unwrap_or_default();
-            CommandParseError::Usage { reason: join_lines(reason), usage: usage.trim().to_owned() }
+            let text = tips::with_tip(error, words, Entrance::Language).render().to_string();
+            let (reason, rest) = text.split_once("\n\n").unwrap_or((&text, ""));
+            let labelled = |label: &'static str| {
+                rest.lines().filter_map(move |line| line.trim().strip_prefix(label))
+            };
+
+            let reason = join_lines(reason.trim().trim_start_matches("error: "));
+            let clauses = Vec::from_iter([reason.as_str()].into_iter().chain(labelled("tip: ")));
+            // The usage of the whole language names no argument.
+            let usage = labelled("Usage: ").find(|usage| !usage.starts_with(grammar.get_name()));
+            CommandParseError::Usage {
+                reason: clauses.join("; "),
+                usage: usage.unwrap_or_default().to_owned(),
+            }
         }
     }
 }
 
-/// Whether an error names both options.
-fn is_conflict_of(error: &clap::Error, options: [&str; 2]) -> bool {
-    let named = [ContextKind::InvalidArg, ContextKind::PriorArg]
-        .map(|kind| error.get(kind).map(ToString::to_string).unwrap_or_default());
-    options.iter().all(|option| named.iter().any(|text| text.contains(option)))
+/// The line that cuts the brokers in `words` off from all other nodes.
+fn isolation_line(words: &[String]) -> String {
+    match words.join(" ").parse::<BrokerSelector>() {
+        Ok(brokers) => format!("link cut {brokers} nodes"),
+        Err(_) => "link cut BROKER nodes".to_owned(),
+    }
 }
 
 /// Joins the lines of an error message into one.
@@ -228,6 +241,7 @@ const SYNONYMS: &[(&str, &[&str])] = &[
     ("drain", &["decommission", "demote", "evacuate"]),
     ("heal", &["fix", "repair"]),
     ("reassign start", &["move"]),
+    ("restart", &["rolling", "rolling-restart"]),
     ("run", &["sleep"]),
     ("spread", &["balance", "rebalance", "redistribute"]),
     ("remove", &["decommission", "delete", "drop"]),

@@ -315,6 +315,10 @@ fn unknown_commands_suggest_the_nearest() {
         ("broker delete 4", "broker remove"),
         ("set retention.ms=1", "config alter"),
         ("move orders-0", "reassign start"),
+        ("isolate 1", "link cut 1 nodes"),
+        ("link isolate leader of orders-0", "link cut leader of orders-0 nodes"),
+        ("isolate", "link cut BROKER nodes"),
+        ("rolling-restart", "restart"),
         ("frobnicate", ""),
     ] {
         match parse_line(typed) {
@@ -384,9 +388,15 @@ fn errors_are_one_sentence_with_the_usage() {
         ("link cut 1 1", "a broker has no link to itself", ""),
         (
             "link cut 1",
-            "`1` is not a link: write 1 2 (both ways), 1 to 2 (one way), 1 clients, 1 controllers or rack a",
+            "`1` is not a link: write 1 2 (both ways), 1 to 2 (one way), 1 clients, 1 controllers or rack a; `link cut 1 nodes` cuts 1 off from all others",
             "",
         ),
+        (
+            "start all",
+            "`all` is not a broker: write nodes for all of them, killed for those that are down, or suspended, as in `kill nodes` and `start killed`",
+            "",
+        ),
+        ("--bogus 1", "unexpected argument '--bogus' found", ""),
         (
             "wait",
             "the following required arguments were not provided: <CONDITION>...",
@@ -403,7 +413,8 @@ fn errors_are_one_sentence_with_the_usage() {
         match parse_line(line) {
             Err(CommandParseError::Usage { reason: actual, usage: shown }) => {
                 assert_eq!(actual, reason, "{line}");
-                assert!(usage.is_empty() || shown.starts_with(usage), "{line}: {shown}");
+                assert!(shown.starts_with(usage), "{line}: {shown}");
+                assert!(!shown.contains("<COMMAND>"), "{line}: {shown}");
             }
             other => panic!("{line}: {other:?}"),
         }

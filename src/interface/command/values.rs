@@ -245,6 +245,13 @@ impl FromStr for LinkSelector {
 
         let (from, from_selector, rest) = match (split_named_side(&words), words.as_slice()) {
             (Some((selector, rest)), _) => (Vec::new(), Some(selector), rest),
+            (None, [from] | [from, "all"]) if *from != CLIENTS_KEYWORD => {
+                parse_link_side(from).map_err(|_| invalid())?;
+                return Err(format!(
+                    "{}; `link cut {from} nodes` cuts {from} off from all others",
+                    invalid()
+                ));
+            }
             (None, [from, rest @ ..]) if !rest.is_empty() => (parse_link_side(from)?, None, rest),
             (None, _) => return Err(invalid()),
         };

@@ -427,7 +427,13 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     }
 
     fn print_replies(&mut self) -> io::Result<()> {
-        for reply in self.backend.take_replies() {
+        for mut reply in self.backend.take_replies() {
+            if let ConsoleCommandOutcome::Failed { reason, .. } = &mut reply.outcome
+                && let Some(error) = self.backend.complete_line(&reply.line).error
+            {
+                *reason = error;
+            }
+
             // Earlier changes are printed before the reply.
             self.print_changes(true)?;
             self.out.print_lines(&sentences::format_reply(&reply))?;

@@ -15,6 +15,7 @@ mod partition;
 mod past;
 mod pipelines;
 mod plain;
+mod prompt;
 mod query;
 mod quorum;
 mod simulated;

@@ -161,6 +161,30 @@ fn a_script_fails_if_a_file_is_not_written_or_a_query_does_not_run() {
 }
 
 #[test]
+fn a_command_for_brokers_names_the_one_for_a_running_client() {
+    let output = run_binary(&["up", "--sim", "--seed", "7", "--plain"], "run 1s\nstop demo\n");
+    assert!(output.stdout.contains("write `produce stop demo`"), "{}", output.stdout);
+}
+
+#[test]
+fn a_saved_lesson_has_the_racks_and_settings_of_its_cluster() {
+    let live = "--port 0 --ephemeral --timing kafka --set num.partitions=4";
+    for (host, header) in [
+        ("--sim --seed 7", "\nracks: a,b\nseed: 7\n"),
+        (live, "\nracks: a,b,a\ntiming: kafka\nset: num.partitions=4\n"),
+    ] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let ended = kafkarium_command(folder.path())
+            .args(format!("up --empty --plain --racks a,b {host}").split(' '))
+            .run_with_input("kill rack b\nsave talk\n");
+        assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
+
+        let saved = std::fs::read_to_string(folder.path().join("talk.md")).expect("a file");
+        assert!(saved.contains(header), "{saved}");
+    }
+}
+
+#[test]
 fn a_session_can_be_recorded() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("session.cast");

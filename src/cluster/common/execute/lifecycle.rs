@@ -93,6 +93,9 @@ fn check_process_state(
 ) -> Result<(), CommandError> {
     let process = host.process_state(id).ok_or(CommandError::UnknownBroker(id))?;
     let (is_allowed, reason) = match command {
+        Command::Start { .. } if process == BrokerProcessRunState::Suspended => {
+            (false, &*format!("is suspended: `resume {id}` lets it run again"))
+        }
         Command::Start { .. } => (process == BrokerProcessRunState::Ended, "runs already"),
         Command::Resume { .. } => (process == BrokerProcessRunState::Suspended, "is not suspended"),
         Command::Suspend { .. } => (process == BrokerProcessRunState::Running, "does not run"),

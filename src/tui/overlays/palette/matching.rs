@@ -7,6 +7,7 @@
 
 use super::synonyms::{PaletteAliasTarget, SYNONYMS};
 use crate::keymap;
+use crate::overlays::masking::mask_secrets;
 use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, CompletionCandidate, LineCompletion};
 use kafkarium_lessons::lessons;
@@ -80,6 +81,21 @@ pub(super) fn completion_matches(
         is_read_only: false,
     };
     completion.values.iter().map(value).collect()
+}
+
+/// The entry for the command that a complete line stands for, as `topic create a` for
+/// `create topic a`.
+pub(super) fn spelled_out_match(line: String, doc: Option<&CommandDoc>) -> CommandPaletteMatch {
+    CommandPaletteMatch {
+        text: mask_secrets(&line),
+        highlights: Vec::new(),
+        note: doc.map(|doc| doc.summary.clone()).unwrap_or_default(),
+        key: doc.and_then(|doc| keymap::key_for_command(&doc.name)).unwrap_or(""),
+        target: PaletteAction::Line(line),
+        refused: false,
+        rank: PaletteMatchRank::Exact,
+        is_read_only: doc.is_some_and(|doc| doc.is_read_only),
+    }
 }
 
 fn build_command_match(

@@ -102,9 +102,12 @@ impl CommandPalette {
         self.input.value()
     }
 
-    /// The command at the beginning of the line: the longest that matches.
     fn typed_command(&self) -> Option<&CommandDoc> {
-        let line = self.line().trim_start();
+        self.command_of(self.line().trim_start())
+    }
+
+    /// The command at the beginning of a line: the longest that matches.
+    fn command_of(&self, line: &str) -> Option<&CommandDoc> {
         let starts = |name: &str| {
             line.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
         };
@@ -121,8 +124,7 @@ impl CommandPalette {
         if self.is_typing_args() {
             return self.typed_command();
         }
-        let name = &self.matches.get(self.list.index)?.text;
-        self.commands.iter().find(|doc| doc.name == *name)
+        self.command_of(&self.matches.get(self.list.index)?.text)
     }
 
     /// Requests the completion and the effect of the new line.
@@ -157,6 +159,17 @@ impl CommandPalette {
             true => matching::completion_matches(line, &self.completion),
             false => matching::match_names(&self.commands, line),
         };
+
+        // `↵` also runs a line with an alias, or in the form of another tool.
+        if self.parse_error.is_none() && self.typed_command().is_none() {
+            let line = self.line().trim();
+            let spelled_out =
+                parse_line(line).map_or(line.to_owned(), |command| command.to_string());
+            let first =
+                matching::spelled_out_match(spelled_out.clone(), self.command_of(&spelled_out));
+            self.matches.retain(|found| found.text != first.text);
+            self.matches.insert(0, first);
+        }
         self.list.index = self.list.index.min(self.matches.len().saturating_sub(1));
     }
 
@@ -253,6 +266,9 @@ impl CommandPalette {
             return self.accept_match();
         }
 
+        if let Some(error) = &self.completion.error {
+            return self.reject_line(format!("{error}."));
+        }
         match self.parse_error.clone() {
             _ if line.is_empty() => DialogResponse::stay_open(),
             None => DialogResponse::stay_open_with(Cmd::Run(line)),

@@ -310,11 +310,18 @@ impl Forecaster<'_> {
         if brokers.is_empty() {
             return rejection_effect("no broker is down");
         }
-        if let Some(up) = brokers
-            .iter()
-            .find(|id| self.brokers.get(**id).is_some_and(|node| !node.host_state.is_dead()))
-        {
-            return predicted_effect(Refused, format!("Broker {up} is up already."));
+        for id in brokers {
+            match self.brokers.get(*id).map(|node| &node.host_state) {
+                Some(BrokerState::Suspended) => {
+                    let text =
+                        format!("Broker {id} is suspended: `resume {id}` lets it run again.");
+                    return predicted_effect(Refused, text);
+                }
+                Some(state) if !state.is_dead() => {
+                    return predicted_effect(Refused, format!("Broker {id} is up already."));
+                }
+                _ => {}
+            }
         }
         if let Some(warning) = self.start_warning(brokers) {
             // A broker that is down gets no worse, so its key needs no confirmation.

@@ -5,7 +5,9 @@
 //! Invariant: only a command line that does not parse is translated, so no valid one changes its
 //! meaning.
 //!
-//! Not here: aliases of options (`common_flags`), and tips for what has no translation (`cli`).
+//! Not here: aliases of options (`common_flags`), and tips for what has no translation (`tips`).
+
+pub mod tips;
 
 use crate::values::ConsumeStartPosition;
 use clap::{Arg, Command};
