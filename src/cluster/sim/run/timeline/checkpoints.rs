@@ -1,9 +1,9 @@
 //! The checkpoints of a timeline: when one is added, and which are kept.
 //!
-//! Invariants: there are at most `CHECKPOINTS_MAX`. Older ones are thinned out, so going back far
-//! repeats more steps. A checkpoint keeps the records that the brokers have deleted since, so in a
-//! run without an end the oldest ones expire when those exceed `DELETED_BYTES_MAX`. A run that
-//! deletes less can go back to its beginning.
+//! Invariants: there are at most `CHECKPOINTS_MAX`, and fewer of a cluster with many replicas.
+//! Older ones are thinned out, so going back far repeats more steps. A checkpoint keeps the records
+//! that the brokers have deleted since, so in a run without an end the oldest ones expire when
+//! those exceed `DELETED_BYTES_MAX`. A run that deletes less can go back to its beginning.
 //!
 //! Not here: the commands between two checkpoints (`timeline`).
 
@@ -20,6 +20,10 @@ use std::sync::Arc;
 const CHECKPOINT_EVERY_MS: u64 = 1_000;
 /// The most checkpoints that are kept. Each takes megabytes, and a browser tab has less memory.
 const CHECKPOINTS_MAX: usize = if cfg!(target_family = "wasm") { 16 } else { 32 };
+/// The most replicas in all copies of a cluster together. Each takes about 2 kB.
+const COPIED_REPLICAS_MAX: usize = if cfg!(target_family = "wasm") { 50_000 } else { 100_000 };
+/// So many copies of a cluster are kept, however large it is.
+const COPIES_MIN: usize = 6;
 /// The most memory for deleted records that only checkpoints still have.
 const DELETED_BYTES_MAX: u64 = if cfg!(target_family = "wasm") { 12 << 20 } else { 64 << 20 };
 /// A run can always go back this far, also after a large topic was deleted, in virtual
@@ -138,7 +142,9 @@ impl SimTimeline {
         if !self.has_seeded_plan() {
             self.expire_checkpoints();
         }
-        self.thin_checkpoints();
+        while self.checkpoints.len() > copies_max(self.world(), CHECKPOINTS_MAX) {
+            self.remove_least_useful_checkpoint();
+        }
     }
 
     /// Removes the oldest checkpoints while they keep too many deleted records.
@@ -152,11 +158,7 @@ impl SimTimeline {
     }
 
     /// Removes the checkpoint whose neighbours are closest together, relative to its age.
-    fn thin_checkpoints(&mut self) {
-        if self.checkpoints.len() <= CHECKPOINTS_MAX {
-            return;
-        }
-
+    fn remove_least_useful_checkpoint(&mut self) {
         let now_ms = self.now().as_millis();
         let at_ms = |index: usize| self.checkpoints[index].now().as_millis();
         // The first one determines how far the run can go back. The last one is used most.
@@ -164,10 +166,16 @@ impl SimTimeline {
         let worth = |index: &usize| {
             (at_ms(index + 1) - at_ms(index - 1)) * 1_000 / (now_ms - at_ms(*index) + 1)
         };
-        if let Some(index) = inner.min_by_key(worth) {
-            self.checkpoints.remove(index);
-        }
+        let index = inner.min_by_key(worth).expect("more than two checkpoints are kept");
+        self.checkpoints.remove(index);
     }
+}
+
+/// How many copies of a cluster may be kept; `usual` of a small one.
+pub(super) fn copies_max(world: &World, usual: usize) -> usize {
+    let partitions = world.newest_image().into_iter().flat_map(|image| image.partitions());
+    let replicas: usize = partitions.map(|(_, _, state)| state.replicas.len()).sum();
+    (COPIED_REPLICAS_MAX / replicas.max(1)).clamp(COPIES_MIN, usual)
 }
 
 /// The memory of the records that brokers have deleted between two moments.
@@ -204,6 +212,22 @@ mod tests {
         assert_eq!((timeline.checkpoints.len(), timeline.rewind_limit()), (CHECKPOINTS_MAX, None));
         timeline.go_to_step(0);
         assert_eq!(timeline.step_count(), 0);
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn a_large_cluster_keeps_fewer_checkpoints_and_goes_back_to_any_moment() {
+        let mut timeline = SimTimeline::new(SimRun::interactive(3, 1));
+        timeline.run_to_time(Instant::from_millis(30_500));
+        let early = state(&timeline);
+        timeline.run_to_time(Instant::from_millis(40_000));
+        assert_eq!(timeline.checkpoints.len(), CHECKPOINTS_MAX);
+
+        execute_line(&mut timeline, "topic create orders --partitions 2000 --replicas 3");
+        timeline.run_to_time(timeline.now().plus_millis(2_000));
+        assert_eq!((timeline.checkpoints.len(), timeline.rewind_limit()), (16, None));
+        timeline.go_to_time(early.0);
+        assert_eq!(timeline.world().trace.hash(), early.2);
     }
 
     #[test]

@@ -1,9 +1,11 @@
 //! The states that a command passes through. A command runs to its end at once, so a lesson shows
 //! it slowly from copies.
 //!
-//! Invariant: at most [`STATES_MAX`] copies are kept, evenly spread over the command's time.
+//! Invariant: at most [`STATES_MAX`] copies are kept, and fewer of a cluster with many replicas.
+//! They are evenly spread over the command's time.
 
 use super::SimTimeline;
+use super::checkpoints::copies_max;
 use kafkarium_base::time::Instant;
 use std::time::Duration;
 
@@ -41,7 +43,7 @@ impl SimTimeline {
         let now = self.now();
         let Some(mut kept) = self.intermediate.take_if(|kept| now >= kept.next_at) else { return };
 
-        if kept.states.len() == STATES_MAX {
+        if kept.states.len() >= copies_max(self.world(), STATES_MAX) {
             kept.states = kept.states.into_iter().step_by(2).collect();
             kept.interval *= 2;
         }
