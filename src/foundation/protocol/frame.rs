@@ -11,7 +11,7 @@ use bytes::{Buf, Bytes, BytesMut};
 /// The size of a frame's length.
 pub const LENGTH_SIZE: usize = 4;
 /// `socket.request.max.bytes`: Kafka's default for the longest frame, in bytes.
-pub(crate) const MAX_FRAME_BYTES: usize = 100 * 1024 * 1024;
+pub const MAX_FRAME_BYTES: usize = 100 * 1024 * 1024;
 /// The maximum that is allocated for a claimed length alone, in bytes. Most frames fit and are read
 /// without a copy.
 pub const READ_AHEAD_BYTES: usize = 1024 * 1024;

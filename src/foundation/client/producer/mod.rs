@@ -26,9 +26,14 @@ use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::frame::MAX_FRAME_BYTES;
 use kafkarium_protocol::ids::{BrokerId, ProducerIdAndEpoch};
 use kafkarium_protocol::records::{self, BatchBuilder, Compression};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The most bytes that a request needs for a batch besides its records: its own header, and the
+/// names of the client and the topic.
+const BATCH_ENVELOPE_BYTES: usize = 1_024;
 
 /// How a producer works.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -535,15 +540,26 @@ impl Producer {
             }
         }
 
-        for (leader, partitions) in ready {
+        for (leader, ready) in ready {
             let mut data: BTreeMap<String, Vec<PartitionProduceData>> = BTreeMap::new();
-            for partition in &partitions {
-                if let Some(bytes) = self.seal_batch(partition) {
-                    let part = PartitionProduceData::default()
-                        .with_index(partition.partition)
-                        .with_records(Some(bytes));
-                    data.entry(partition.topic.clone()).or_default().push(part);
+            let mut partitions = Vec::new();
+            let mut free_bytes = MAX_FRAME_BYTES;
+            for partition in ready {
+                match self.seal_batch(&partition) {
+                    Some(bytes) if bytes.len() + BATCH_ENVELOPE_BYTES <= free_bytes => {
+                        free_bytes -= bytes.len() + BATCH_ENVELOPE_BYTES;
+                        let part = PartitionProduceData::default()
+                            .with_index(partition.partition)
+                            .with_records(Some(bytes));
+                        data.entry(partition.topic.clone()).or_default().push(part);
+                        partitions.push(partition);
+                    }
+                    // The next request takes what this partition has left.
+                    _ => output.wake_at(now_ms),
                 }
+            }
+            if partitions.is_empty() {
+                continue;
             }
 
             let timeout_ms = i32::try_from(self.options.request_timeout_ms).unwrap_or(i32::MAX);
@@ -589,7 +605,8 @@ impl Producer {
         }
     }
 
-    /// The next batch of a partition: the one to repeat, or a new one with waiting records.
+    /// The next batch of a partition: the one to repeat, or a new one with waiting records. `None`
+    /// if the new one cannot be sent: its records have then failed.
     fn seal_batch(&mut self, partition: &TopicPartition) -> Option<Bytes> {
         let queue = self.queues.get_mut(partition).expect("the partition has a queue");
         if queue.sealed.is_none() {
@@ -623,7 +640,7 @@ impl Producer {
                 last_deadline_ms = deadline_ms;
             }
 
-            match builder.build() {
+            match build_sendable_batch(builder) {
                 Ok(batch) => {
                     queue.next_sequence = batch.header.next_sequence();
                     queue.sealed = Some(SealedBatch {
@@ -636,12 +653,8 @@ impl Producer {
                     });
                 }
                 Err(error) => {
-                    let error = DeliveryError::Encoding(error.to_string());
-                    self.deliveries.push(BatchDeliveryReport::unsent(
-                        records,
-                        Some(partition),
-                        error,
-                    ));
+                    let report = BatchDeliveryReport::unsent(records, Some(partition), error);
+                    self.deliveries.push(BatchDeliveryReport { payload_bytes, ..report });
                     return None;
                 }
             }
@@ -919,6 +932,16 @@ impl Client for Producer {
             }
         }
     }
+}
+
+/// Builds a batch that fits in a request. A broker answers a longer request only by closing the
+/// connection, so it would be repeated until its timeout.
+fn build_sendable_batch(builder: BatchBuilder) -> Result<Batch, DeliveryError> {
+    let batch = builder.build().map_err(|error| DeliveryError::Encoding(error.to_string()))?;
+    if batch.size() + BATCH_ENVELOPE_BYTES > MAX_FRAME_BYTES {
+        return Err(DeliveryError::Rejected(ErrorCode::MessageTooLarge));
+    }
+    Ok(batch)
 }
 
 /// Whether this error for a producer id is permanent. All others are temporary, for example during

@@ -157,6 +157,28 @@ fn a_batch_that_is_too_large_is_split() {
     );
 }
 
+#[test]
+fn a_record_that_no_request_can_hold_fails_without_being_sent() {
+    let (mut producer, call) = ready_producer(ProducerOptions::default());
+    let topic = TopicProduceResponse::default()
+        .with_name(to_topic_name("t"))
+        .with_partition_responses(vec![PartitionProduceResponse::default()]);
+    let response = Response::Produce(ProduceResponse::default().with_responses(vec![topic]));
+    respond(&mut producer, 0, &call, response);
+    producer.take_delivery_reports();
+
+    let value = Some(Bytes::from(vec![0; MAX_FRAME_BYTES]));
+    producer.send(0, ProducerRecord { topic: "t".to_owned(), value, ..Default::default() });
+    send(&mut producer, 0);
+    assert!(producer.poll(0).requests.is_empty());
+    let [report] = &producer.take_batch_reports()[..] else { panic!("one record has failed") };
+    assert_eq!(report.outcome, Err(DeliveryError::Rejected(ErrorCode::MessageTooLarge)));
+    assert!(!report.may_be_written);
+
+    let next = producer.poll(0).requests.pop().expect("the next record");
+    assert_eq!(epoch_and_sequence(&next), (0, 1));
+}
+
 /// A metadata response from a broker that knows this many brokers, with the leader and its epoch.
 fn metadata_with_leader(brokers: i32, leader: i32, epoch: i32) -> Response {
     let Response::Metadata(response) = metadata(leader) else {
