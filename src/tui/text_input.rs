@@ -110,6 +110,24 @@ pub(crate) fn insert_text(input: &mut Input, text: &str) {
 /// The symbol for a line end in a field.
 const LINE_END: char = '¶';
 
+/// The most characters that are drawn in one cell: a letter with its marks, or a part of an emoji.
+const CHARS_PER_CELL_MAX: usize = 8;
+
+/// The part of a text that a field of so many cells can show, and the index of the cursor in it.
+/// The text may be a record of a megabyte.
+pub(crate) fn text_around_cursor(input: &Input, cells: u16) -> (&str, usize) {
+    let reach = usize::from(cells) * CHARS_PER_CELL_MAX;
+    let skipped = input.cursor().saturating_sub(reach);
+    let mut rest = input.value().chars();
+    if let Some(last) = skipped.checked_sub(1) {
+        rest.nth(last);
+    }
+
+    let text = rest.as_str();
+    let end = text.char_indices().nth(2 * reach).map_or(text.len(), |(at, _)| at);
+    (&text[..end], input.cursor() - skipped)
+}
+
 /// Draws a one-line text field with its cursor. Returns the column after the field.
 pub(crate) fn draw_input(
     pen: &mut Pen<'_>,
@@ -126,8 +144,8 @@ pub(crate) fn draw_input(
         other if other.is_control() => ' ',
         other => other,
     };
-    let printable: String = input.value().chars().map(printable).collect();
-    let input = &Input::new(printable).with_cursor(input.cursor());
+    let (text, cursor) = text_around_cursor(input, cells);
+    let input = &Input::new(text.chars().map(printable).collect()).with_cursor(cursor);
 
     if focused {
         pen.set_background(Rect { x, y, width: cells, height: 1 }, ThemeBackgroundRole::Selection);

@@ -34,7 +34,7 @@ use kafkarium_view::{
 };
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// What a form is for. Its methods are pure functions of the form's values.
 pub(crate) trait FormContent: Debug + Send + Sync {
@@ -61,7 +61,7 @@ pub(crate) trait FormContent: Debug + Send + Sync {
     /// What it needs from the cluster for its present values: by default the effect of its last
     /// command, which is the most severe.
     fn requests(&self, form: &Form) -> Vec<Cmd> {
-        Vec::from_iter(form.command_lines().pop().map(Cmd::RequestForecast))
+        Vec::from_iter(form.command_lines().last().cloned().map(Cmd::RequestForecast))
     }
 
     /// Sends a form whose fields are valid.
@@ -123,6 +123,22 @@ pub(crate) struct PendingWrite {
     pub since_ms: u64,
 }
 
+/// What follows from the values of a form. It is kept until one changes, because every frame shows
+/// it and a value may be a record of a megabyte.
+#[derive(Debug, Clone)]
+struct DerivedValues {
+    /// One for each field.
+    validations: Vec<OnceLock<Validation>>,
+    command_lines: OnceLock<Vec<String>>,
+}
+
+impl DerivedValues {
+    fn unknown(fields: &[Field]) -> DerivedValues {
+        let validations = vec![OnceLock::new(); fields.len()];
+        DerivedValues { validations, command_lines: OnceLock::new() }
+    }
+}
+
 /// The state of a form.
 #[derive(Debug, Clone)]
 pub struct Form {
@@ -140,12 +156,14 @@ pub struct Form {
     reply: Option<(String, Reply)>,
     /// The last write, until its reply.
     pending_write: Option<PendingWrite>,
+    derived: DerivedValues,
 }
 
 impl Form {
     pub(crate) fn new(content: impl FormContent + 'static, fields: Vec<Field>) -> Form {
         let mut form = Form {
             content: Arc::new(content),
+            derived: DerivedValues::unknown(&fields),
             fields,
             focus: 0,
             is_submit_refused: false,
@@ -200,6 +218,7 @@ impl Form {
 
     pub(crate) fn set_encodings(&mut self, topic: String, encodings: TopicEncodings) {
         self.encodings = Some((topic, encodings));
+        self.derived = DerivedValues::unknown(&self.fields);
     }
 
     /// The reply to a query, if it was the last one.
@@ -208,11 +227,11 @@ impl Form {
     }
 
     /// The commands that it shows and runs; none while a field is invalid.
-    pub fn command_lines(&self) -> Vec<String> {
+    pub fn command_lines(&self) -> &[String] {
         if self.first_invalid_field().is_some() {
-            Vec::new()
+            &[]
         } else {
-            self.content.command_lines(self)
+            self.derived.command_lines.get_or_init(|| self.content.command_lines(self))
         }
     }
 
@@ -245,14 +264,17 @@ impl Form {
 
     pub(crate) fn add_topics(&mut self, topics: Vec<TopicSummary>) {
         self.topics.extend(topics.into_iter().map(|topic| (Arc::clone(&topic.name), topic)));
+        self.derived = DerivedValues::unknown(&self.fields);
     }
 
     pub(crate) fn set_forecast(&mut self, forecast: CommandEffectPreview) {
         self.forecast = Some(forecast);
+        self.derived = DerivedValues::unknown(&self.fields);
     }
 
     pub(crate) fn set_reply(&mut self, line: &str, reply: Reply) {
         self.reply = Some((line.to_owned(), reply));
+        self.derived = DerivedValues::unknown(&self.fields);
     }
 
     pub(crate) fn pending_write(&self) -> Option<&PendingWrite> {
@@ -261,11 +283,13 @@ impl Form {
 
     pub(crate) fn set_pending_write(&mut self, write: PendingWrite) {
         self.pending_write = Some(write);
+        self.derived = DerivedValues::unknown(&self.fields);
     }
 
     /// Notes the reply to a command, which may be its write.
     pub(crate) fn end_pending_write(&mut self, id: SubmittedCommandId) {
         self.pending_write.take_if(|write| write.id == id);
+        self.derived = DerivedValues::unknown(&self.fields);
     }
 
     /// Whether its content and the choices of other fields let a field exist.
@@ -285,8 +309,9 @@ impl Form {
             .collect()
     }
 
-    fn validate(&self, index: usize) -> Validation {
-        self.content.validate(self, self.fields[index].label)
+    fn validate(&self, index: usize) -> &Validation {
+        let validate = || self.content.validate(self, self.fields[index].label);
+        self.derived.validations[index].get_or_init(validate)
     }
 
     fn first_invalid_field(&self) -> Option<usize> {
@@ -439,6 +464,7 @@ impl Form {
     fn edit(&mut self, change: impl FnOnce(&mut Form)) -> DialogResponse {
         let before = self.requests();
         change(self);
+        self.derived = DerivedValues::unknown(&self.fields);
 
         let mut cmds = self.requests();
         cmds.retain(|cmd| !before.contains(cmd));

@@ -12,7 +12,7 @@ use crate::list::{shorten_names, visible_rows};
 use crate::overlays::{Button, dialog_rect, draw_buttons, draw_dialog_frame};
 use crate::pen::{Pen, split_to_width, styled, to_single_line, width, wrap};
 use crate::regions::{FormPart, Target};
-use crate::text_input::draw_input;
+use crate::text_input::{draw_input, text_around_cursor};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::command_effect::effect_lines;
 use crate::widgets::styled_text::StyledLine;
@@ -105,7 +105,7 @@ impl Form {
     fn mark(&self, index: usize) -> Option<Validation> {
         let field = &self.fields[index];
         let validation =
-            (field.is_edited || self.is_submit_refused).then(|| self.validate(index))?;
+            (field.is_edited || self.is_submit_refused).then(|| self.validate(index).clone())?;
         let is_trivial = validation == Validation::Valid && !(field.is_text() && field.is_edited);
         (!is_trivial).then_some(validation)
     }
@@ -230,7 +230,8 @@ impl Form {
     fn draw_text_field(&self, pen: &mut Pen<'_>, index: usize, input: &Input, area: Rect) -> u16 {
         let field = &self.fields[index];
         let has_focus = index == self.focus;
-        let needed = width(input.value()).max(width(field.placeholder)).saturating_add(2);
+        let text_cells = width(text_around_cursor(input, area.width).0);
+        let needed = text_cells.max(width(field.placeholder)).saturating_add(2);
         let cells = needed.max(area.width * 2 / 5).min(area.width.saturating_sub(2));
         let end = draw_input(pen, area.x, area.y, cells, input, has_focus);
 
@@ -238,8 +239,7 @@ impl Form {
             let x = area.x + u16::from(has_focus);
             pen.draw_text(x, area.y, cells, field.placeholder, pen.theme.fg(ColorRole::Faint));
         } else if has_focus && field.is_selected {
-            let text = Rect { width: width(input.value()).min(cells), ..area }
-                .intersection(pen.buffer.area);
+            let text = Rect { width: text_cells.min(cells), ..area }.intersection(pen.buffer.area);
             pen.buffer.set_style(
                 text,
                 pen.theme.badge_style(ColorRole::Focus).add_modifier(Modifier::UNDERLINED),
