@@ -20,13 +20,15 @@ use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, width, wrap};
 use crate::screenshot::SVG_TEXT_SCALE;
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_enlarged_line, has_large_letters};
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_view::lesson_model::{LessonScriptAction, ShownLessonPart};
 use kafkarium_view::{LessonPage, LessonState, LessonView};
 use ratatui::layout::{Position, Rect};
+use std::cell::RefCell;
+use std::sync::Arc;
 
 /// The columns before the text of an answer, for its mark and its letter.
 const CHOICE_INDENT: u16 = 5;
@@ -55,11 +57,30 @@ fn height_of(rows: &[PageRow]) -> usize {
     rows.iter().map(PageRow::height).sum()
 }
 
+/// The rows of each part of a page. There is at least one part.
+type PageParts = Arc<[Vec<PageRow>]>;
+
+/// The page that was divided last, with all that its parts depend on. Every frame and every key
+/// needs the parts, and dividing wraps the whole text several times.
+#[derive(Debug, Clone, Default)]
+pub struct DividedPageCache(RefCell<Option<(Paginator, PageParts)>>);
+
+impl DividedPageCache {
+    fn parts(&self, paginator: Paginator) -> PageParts {
+        let mut last = self.0.borrow_mut();
+        last.take_if(|(divided, _)| *divided != paginator);
+        let (_, parts) = last.get_or_insert_with(|| {
+            let parts = paginator.parts().into();
+            (paginator, parts)
+        });
+        Arc::clone(parts)
+    }
+}
+
 /// The page that is open, and its areas.
 pub struct PageText {
     pub layout: LessonLayout,
-    /// Never empty.
-    parts: Vec<Vec<PageRow>>,
+    parts: PageParts,
     /// The index of the part on the screen.
     pub part: usize,
 }
@@ -80,7 +101,7 @@ impl PageText {
         }
 
         let layout = LessonLayout::new(model, frame, lesson);
-        let parts = Paginator { model, lesson, layout }.parts();
+        let parts = model.learn.divided_page.parts(Paginator::new(model, lesson, layout));
         let is_counting =
             is_presented(model) && model.learn.votes.choice_being_counted(lesson).is_some();
         let part = if is_counting { usize::MAX } else { model.learn.part }.min(parts.len() - 1);
@@ -208,21 +229,43 @@ fn page_start(lesson: &LessonView) -> usize {
     start_of_run(text_start, is_command)
 }
 
-/// Divides a page into parts.
-struct Paginator<'a> {
-    model: &'a Model,
-    lesson: &'a LessonView,
+/// Divides a page into parts. Equal paginators give equal parts.
+#[derive(Debug, Clone, PartialEq)]
+struct Paginator {
+    lesson: LessonView,
     layout: LessonLayout,
+    theme: Theme,
+    sequel: LessonSequel,
+    is_unattended: bool,
+    is_presented: bool,
+    /// Whether the answers of the question have bars of votes.
+    has_votes: bool,
+    is_for_svg: bool,
+    wants_large_letters: bool,
 }
 
-impl Paginator<'_> {
+impl Paginator {
+    fn new(model: &Model, lesson: &LessonView, layout: LessonLayout) -> Paginator {
+        Paginator {
+            lesson: lesson.clone(),
+            layout,
+            theme: model.theme,
+            sequel: LessonSequel::of(model, lesson),
+            is_unattended: model.is_unattended,
+            is_presented: is_presented(model),
+            has_votes: is_presented(model) && model.learn.votes.counts(lesson).is_some(),
+            is_for_svg: model.learn.is_for_svg,
+            wants_large_letters: model.learn.is_large == Some(true),
+        }
+    }
+
     /// Divides the present page into as few parts as possible, which are shown one at a time.
     fn parts(&self) -> Vec<Vec<PageRow>> {
-        let Paginator { model, lesson, .. } = *self;
+        let lesson = &self.lesson;
         let (earlier, mut new) = visible_pages(lesson).split_at(page_start(lesson));
         let introduction = earlier.last().filter(|page| is_introduction(lesson, page));
         if let [rest @ .., last] = new
-            && model.is_unattended
+            && self.is_unattended
             && is_introduction(lesson, last)
         {
             new = rest;
@@ -234,7 +277,7 @@ impl Paginator<'_> {
 
         // To save a part, the page gives up what its reader has seen or does not need.
         let needs_introduction = self.is_introduction_new() || new.iter().all(is_command);
-        let needs_replies = model.is_unattended || is_presented(model);
+        let needs_replies = self.is_unattended || self.is_presented;
         let least = if needs_introduction { introduction } else { None };
         let forms = [
             (introduction, true),
@@ -250,8 +293,8 @@ impl Paginator<'_> {
 
     /// Whether the previous page has not shown the introduction of this one.
     fn is_introduction_new(&self) -> bool {
-        let earlier = &self.lesson.pages[..page_start(self.lesson)];
-        self.model.is_unattended || ends_in_deferred_introduction(self.lesson, earlier)
+        let earlier = &self.lesson.pages[..page_start(&self.lesson)];
+        self.is_unattended || ends_in_deferred_introduction(&self.lesson, earlier)
     }
 
     /// While commands run, and after one has failed, they scroll as in a terminal. A failure, which
@@ -281,7 +324,7 @@ impl Paginator<'_> {
         new: &[LessonPage],
         has_replies: bool,
     ) -> Vec<Vec<PageRow>> {
-        let Paginator { model, lesson, layout } = *self;
+        let Paginator { lesson, layout, theme, sequel, .. } = self;
         let mut pages: Vec<LessonPage> = introduction.into_iter().chain(new).cloned().collect();
         for page in pages.iter_mut().filter(|page| !has_replies && is_echo(lesson, page)) {
             if let ShownLessonPart::Command { output, .. } = &mut page.part {
@@ -289,14 +332,12 @@ impl Paginator<'_> {
             }
         }
 
-        let sequel = LessonSequel::of(model, lesson);
-        let mut text =
-            RenderedLesson::of_pages(lesson, &pages, sequel, &model.theme, layout.text.width);
+        let mut text = RenderedLesson::of_pages(lesson, &pages, *sequel, theme, layout.text.width);
 
         // The reader knows the introduction, so it steps back behind new text.
         if introduction.is_some() && !self.is_introduction_new() && !new.iter().all(is_command) {
             for (_, style) in text.rows[..text.pages[1]].iter_mut().flatten() {
-                *style = model.theme.fg(ColorRole::Dim);
+                *style = theme.fg(ColorRole::Dim);
             }
         }
 
@@ -312,7 +353,7 @@ impl Paginator<'_> {
 
         // An audience has no score, and the presenter chooses the next lesson.
         let ends_course = matches!(sequel, LessonSequel::EndOfCourse);
-        if lesson.state != LessonState::Finished || !is_presented(model) || ends_course {
+        if lesson.state != LessonState::Finished || !self.is_presented || ends_course {
             let mut status = Vec::new();
             for index in text.status..text.rows.len() {
                 self.push_row(&mut status, &text, index, false);
@@ -339,10 +380,8 @@ impl Paginator<'_> {
             None => PageRow::Prose(line),
         });
 
-        let has_votes =
-            is_presented(self.model) && self.model.learn.votes.counts(self.lesson).is_some();
         if let Some(choice) = choice
-            && has_votes
+            && self.has_votes
             && index + 1 == text.choices[choice].1
         {
             block.push(PageRow::Votes(choice));
@@ -357,7 +396,7 @@ impl Paginator<'_> {
             _ => return block,
         };
         let area = self.layout.text;
-        let scale = letter_scale(self.model, &text, area.width);
+        let scale = self.letter_scale(&text, area.width);
         if scale == 1 || text.contains('\n') {
             return block;
         }
@@ -400,20 +439,20 @@ impl Paginator<'_> {
         parts.push(part);
         parts
     }
-}
 
-/// The cells that a letter of a text takes in each direction. An SVG has large letters as text.
-/// Letters of blocks appear on request, unless they would split a word or omit a symbol.
-fn letter_scale(model: &Model, text: &str, columns: u16) -> u16 {
-    let can_be_blocks =
-        |word| has_large_letters(word) && width(word) <= columns / LARGE_LETTER_CELLS;
-    if !is_presented(model) {
-        1
-    } else if model.learn.is_for_svg {
-        SVG_TEXT_SCALE
-    } else if model.learn.is_large == Some(true) && text.split_whitespace().all(can_be_blocks) {
-        LARGE_LETTER_CELLS
-    } else {
-        1
+    /// The cells that a letter of a text takes in each direction. An SVG has large letters as text.
+    /// Letters of blocks appear on request, unless they would split a word or omit a symbol.
+    fn letter_scale(&self, text: &str, columns: u16) -> u16 {
+        let can_be_blocks =
+            |word| has_large_letters(word) && width(word) <= columns / LARGE_LETTER_CELLS;
+        if !self.is_presented {
+            1
+        } else if self.is_for_svg {
+            SVG_TEXT_SCALE
+        } else if self.wants_large_letters && text.split_whitespace().all(can_be_blocks) {
+            LARGE_LETTER_CELLS
+        } else {
+            1
+        }
     }
 }

@@ -6,7 +6,7 @@ use kafkarium_view::LessonView;
 use kafkarium_view::lesson_model::Lesson;
 
 /// What the last page of a lesson announces.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LessonSequel {
     /// The next lesson of the course, or else of the list.
     Lesson(&'static Lesson),

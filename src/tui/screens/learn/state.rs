@@ -1,5 +1,6 @@
 //! The state of the Learn screen.
 
+use super::page::DividedPageCache;
 use super::votes::QuizVotes;
 use crate::list::ListCursor;
 use crate::search::{lesson_matches, lesson_mentions};
@@ -22,6 +23,8 @@ pub struct LearnScreen {
     pub scores: LessonScores,
     /// The index of the visible part of a page. One that is too high means the last part.
     pub part: usize,
+    /// The parts of the page that was shown last.
+    pub divided_page: DividedPageCache,
     /// The reader has asked for the previous page, which opens at its last part.
     pub is_going_back: bool,
     /// The first visible row of an incident's text.
