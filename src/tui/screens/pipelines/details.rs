@@ -17,7 +17,7 @@ use ratatui::layout::Rect;
 const LABEL_CELLS: u16 = 11;
 
 fn find_topic<'a>(pipelines: &'a PipelineGraph, name: &str) -> Option<&'a PipelineTopic> {
-    pipelines.topics.iter().find(|topic| *topic.name == *name)
+    pipelines.topics.get(pipelines.topics.binary_search_by(|topic| (*topic.name).cmp(name)).ok()?)
 }
 
 /// The symbol and colour of an item.

@@ -212,12 +212,14 @@ fn assign_layers(graph: &IndexedPipelineGraph) -> Vec<usize> {
     }
 
     // A source is beside its nearest topic.
-    for node in 0..graph.nodes.len() {
-        let has_source = graph.edges.iter().any(|edge| edge.to == node);
-        let outgoing = graph.edges.iter().filter(|edge| edge.from == node);
-        if !has_source && let Some(nearest) = outgoing.map(|edge| layers[edge.to]).min() {
-            layers[node] = nearest - 1;
-        }
+    let mut has_source = vec![false; graph.nodes.len()];
+    let mut nearest = vec![usize::MAX; graph.nodes.len()];
+    for IndexedEdge { from, to, .. } in &graph.edges {
+        has_source[*to] = true;
+        nearest[*from] = nearest[*from].min(layers[*to]);
+    }
+    for IndexedEdge { from, .. } in graph.edges.iter().filter(|edge| !has_source[edge.from]) {
+        layers[*from] = nearest[*from] - 1;
     }
     layers
 }
@@ -278,6 +280,7 @@ impl PipelineGraphLayout {
             }
         }
 
+        let [before, after] = [false, true].map(|forward| self.connected_slots(forward));
         for sweep in 0..SWEEPS * 2 {
             let forward = sweep % 2 == 0;
             let columns: Vec<usize> = if forward {
@@ -286,7 +289,7 @@ impl PipelineGraphLayout {
                 (0..self.columns).rev().collect()
             };
             for column in columns {
-                self.align_column(&mut order[column], forward);
+                self.align_column(&mut order[column], if forward { &before } else { &after });
             }
         }
 
@@ -295,21 +298,25 @@ impl PipelineGraphLayout {
         self.rows = self.slots.iter().map(|slot| slot.row + 1).max().unwrap_or(0);
     }
 
-    /// Moves each item of a column to the middle of its neighbours in the column before it or after
-    /// it.
-    fn align_column(&mut self, column: &mut [usize], forward: bool) {
+    /// For each place, those in the next column or in the one before to which it has a segment.
+    pub(super) fn connected_slots(&self, forward: bool) -> Vec<Vec<usize>> {
+        let mut connected = vec![Vec::new(); self.slots.len()];
+        for &GraphEdgeSegment { from, to, .. } in &self.segments {
+            let (here, there) = if forward { (from, to) } else { (to, from) };
+            connected[here].push(there);
+        }
+        connected
+    }
+
+    /// Moves each item of a column to the middle of the places that it is `connected` to.
+    fn align_column(&mut self, column: &mut [usize], connected: &[Vec<usize>]) {
         let preferred = |number: usize| {
-            let connected = self.segments.iter().filter_map(|segment| match forward {
-                true if segment.to == number => Some(segment.from),
-                false if segment.from == number => Some(segment.to),
-                _ => None,
-            });
-            let rows: Vec<usize> = connected.map(|other| self.slots[other].row).collect();
+            let rows = connected[number].iter().map(|other| self.slots[*other].row);
             // Twice the row, so that the middle of two rows is an integer.
-            if rows.is_empty() {
+            if connected[number].is_empty() {
                 self.slots[number].row * 2
             } else {
-                rows.iter().sum::<usize>() * 2 / rows.len()
+                rows.sum::<usize>() * 2 / connected[number].len()
             }
         };
 

@@ -22,7 +22,6 @@ use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
 use kafkarium_view::{ClusterView, Measured, PipelineEdge, PipelineGraph, Rate};
-use std::collections::BTreeSet;
 
 /// The rows that the details keep below a long list.
 const DETAIL_ROWS: u16 = 6;
@@ -48,59 +47,62 @@ pub(super) struct PipelineTreeRow {
     depth: u16,
 }
 
-/// The items after or before an item on its lines, by row.
-pub(super) fn neighbours(
-    plan: &PipelineGraphLayout,
+/// The places of the items after or before an item on its lines, by row.
+pub(super) fn neighbours<'a>(
+    plan: &'a PipelineGraphLayout,
     node: &SelectablePipelineNode,
     forward: bool,
-) -> Vec<SelectablePipelineNode> {
-    let is_it = |slot: &PipelineGraphPosition| slot.node.as_ref() == Some(node);
-    let mut open: Vec<usize> = plan.slots.iter().position(is_it).into_iter().collect();
-    let mut found: BTreeSet<usize> = BTreeSet::new();
+) -> Vec<&'a PipelineGraphPosition> {
+    let Some(slot) = plan.slots.iter().position(|slot| slot.node.as_ref() == Some(node)) else {
+        return Vec::new();
+    };
+    let found = neighbours_of_slot(plan, &plan.connected_slots(forward), slot);
+    found.into_iter().map(|slot| &plan.slots[slot]).collect()
+}
+
+/// The same by the indexes of places, in the direction of `connected`.
+fn neighbours_of_slot(
+    plan: &PipelineGraphLayout,
+    connected: &[Vec<usize>],
+    slot: usize,
+) -> Vec<usize> {
+    let mut open = connected[slot].clone();
+    let mut found = Vec::new();
 
     // A place without a node is a part of a longer line, which is followed to its end.
     while let Some(at) = open.pop() {
-        for piece in &plan.segments {
-            let (here, there) =
-                if forward { (piece.from, piece.to) } else { (piece.to, piece.from) };
-            if here != at {
-                continue;
-            }
-            if plan.slots[there].node.is_some() {
-                found.insert(there);
-            } else {
-                open.push(there);
-            }
+        if plan.slots[at].node.is_some() {
+            found.push(at);
+        } else {
+            open.extend(&connected[at]);
         }
     }
 
-    let mut slots: Vec<&PipelineGraphPosition> =
-        found.iter().map(|slot| &plan.slots[*slot]).collect();
-    slots.sort_by_key(|slot| slot.row);
-    slots.into_iter().filter_map(|slot| slot.node.clone()).collect()
+    found.sort_unstable_by_key(|slot| (plan.slots[*slot].row, *slot));
+    found.dedup();
+    found
 }
 
 /// All items with a place, in the direction of the data.
 pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
-    let mut begins: Vec<&PipelineGraphPosition> =
-        plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
-    begins.sort_by_key(|slot| (slot.column, slot.row));
+    let mut begins = Vec::from_iter(0..plan.slots.len());
+    begins.sort_by_key(|slot| (plan.slots[*slot].column, plan.slots[*slot].row));
 
     // The search is depth-first, and continues from an item only where it is first reached.
-    let mut rows: Vec<PipelineTreeRow> = Vec::new();
-    let mut reached = BTreeSet::new();
-    for node in begins.into_iter().filter_map(|slot| slot.node.clone()) {
-        let mut open = vec![PipelineTreeRow { key: PipelineRowKey { node, from: None }, depth: 0 }];
-        while let Some(row) = open.pop() {
-            if reached.insert(row.key.node.clone()) {
-                for node in neighbours(plan, &row.key.node, true).into_iter().rev() {
-                    let key = PipelineRowKey { node, from: Some(row.key.node.clone()) };
-                    open.push(PipelineTreeRow { key, depth: row.depth + 1 });
-                }
-                rows.push(row);
-            } else if matches!(row.key.from, Some(SelectablePipelineNode::Topic(_))) {
-                rows.push(row);
-            }
+    let connected = plan.connected_slots(true);
+    let mut rows = Vec::new();
+    let mut is_reached = vec![false; plan.slots.len()];
+    let mut open = Vec::from_iter(begins.into_iter().rev().map(|slot| (slot, None, 0)));
+    while let Some((slot, from, depth)) = open.pop() {
+        let Some(node) = &plan.slots[slot].node else { continue };
+        let is_first = !std::mem::replace(&mut is_reached[slot], true);
+        if is_first {
+            let next = neighbours_of_slot(plan, &connected, slot).into_iter().rev();
+            open.extend(next.map(|next| (next, Some(node), depth + 1)));
+        }
+        if is_first || matches!(from, Some(SelectablePipelineNode::Topic(_))) {
+            let key = PipelineRowKey { node: node.clone(), from: from.cloned() };
+            rows.push(PipelineTreeRow { key, depth });
         }
     }
     rows
@@ -122,9 +124,8 @@ fn edge_between<'a>(
         _ => return None,
     };
     let application = pipelines.application(application)?;
-    if reads { &application.reads } else { &application.writes }
-        .iter()
-        .find(|edge| edge.topic == *topic)
+    let edges = if reads { &application.reads } else { &application.writes };
+    edges.get(edges.binary_search_by(|edge| edge.topic.cmp(topic)).ok()?)
 }
 
 /// The traffic from the item above, or else all that the row writes, and the most important fact

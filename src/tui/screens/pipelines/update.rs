@@ -89,8 +89,7 @@ fn node_after_move(
     let found = match to {
         SelectionMove::Left | SelectionMove::Right => {
             let connected = list::neighbours(plan, selected, to == SelectionMove::Right);
-            let slots = connected.iter().filter_map(|node| plan.slot_of(node));
-            slots.min_by_key(|slot| slot.row.abs_diff(here.row))
+            connected.into_iter().min_by_key(|slot| slot.row.abs_diff(here.row))
         }
         _ => {
             let mut column: Vec<&PipelineGraphPosition> =
