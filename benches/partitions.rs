@@ -1,6 +1,7 @@
 //! The cost of idle partitions on three live brokers: acknowledgements, processor time at rest,
 //! memory, start and failover, at 10, 1,000, 10,000 and 30,000 partitions with three replicas and a
-//! record each. `cargo bench --bench partitions`, or with numbers of partitions:
+//! record each. The last column is the time that the simulator needs for a script with a failover.
+//! `cargo bench --bench partitions`, or with numbers of partitions:
 //! `cargo bench --bench partitions -- 10 1000`.
 //!
 //! `KAFKARIUM` may name another program than the one that is built, `TMPDIR` the disk. Processor
@@ -50,9 +51,9 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 fn main() {
     let sizes: Vec<usize> = std::env::args().filter_map(|argument| argument.parse().ok()).collect();
     println!(
-        "| partitions | acknowledged, median | processor at rest | memory | start | start after kill -9 | leader killed | controllers |"
+        "| partitions | acknowledged, median | processor at rest | memory | start | start after kill -9 | leader killed | controllers | simulated failover |"
     );
-    println!("|---:|---:|---:|---:|---:|---:|---:|---:|");
+    println!("|---:|---:|---:|---:|---:|---:|---:|---:|---:|");
     for partitions in if sizes.is_empty() { SIZES.to_vec() } else { sizes } {
         println!("{}", Measurement::measure(partitions));
     }
@@ -70,6 +71,7 @@ struct Measurement {
     failover: Duration,
     /// Elections of controllers, without the one at each of the three starts.
     more_controllers: usize,
+    simulated_failover: Duration,
 }
 
 impl Measurement {
@@ -112,6 +114,7 @@ impl Measurement {
             start_after_kill,
             failover,
             more_controllers,
+            simulated_failover: cluster.measure_simulated_failover(partitions),
         }
     }
 }
@@ -121,7 +124,7 @@ impl std::fmt::Display for Measurement {
         let seconds = |time: Duration| format!("{:.2} s", time.as_secs_f64());
         write!(
             f,
-            "| {} | {:.2} ms | {:.1} % | {} MiB | {} | {} | {} | {} |",
+            "| {} | {:.2} ms | {:.1} % | {} MiB | {} | {} | {} | {} | {} |",
             self.partitions,
             self.acknowledged.as_secs_f64() * 1_000.0,
             self.rest_percent,
@@ -132,7 +135,8 @@ impl std::fmt::Display for Measurement {
             match self.more_controllers {
                 0 => "one throughout".to_owned(),
                 more => format!("{more} more"),
-            }
+            },
+            seconds(self.simulated_failover)
         )
     }
 }
@@ -254,6 +258,34 @@ impl<'a> Cluster<'a> {
         let started = Instant::now();
         self.ctl(&format!("kill {leader}"));
         wait_until("a record is acknowledged", || produce_probe(partition).is_ok());
+        started.elapsed()
+    }
+
+    /// The time to play a script in the simulator, which creates the partitions, kills a broker and
+    /// waits until it is in sync again.
+    fn measure_simulated_failover(&self, partitions: usize) -> Duration {
+        let mut lines = vec!["```kafkarium".to_owned()];
+        for first in (0..partitions).step_by(TOPIC_PARTITIONS) {
+            let count = (partitions - first).min(TOPIC_PARTITIONS);
+            lines.push(format!("topic create load-{first} --partitions {count} --replicas 3"));
+        }
+        let failover = [
+            "run 1s",
+            "kill 2",
+            "wait under-replicated > 0 --within 20s",
+            "wait leaderless = 0 --within 20s",
+            "run 1s",
+            "start 2",
+            "wait under-replicated = 0 --within 60s",
+            "```",
+        ];
+        lines.extend(failover.map(str::to_owned));
+        std::fs::write(self.home.join("failover.md"), lines.join("\n")).expect("written");
+
+        let started = Instant::now();
+        let output =
+            self.program().args(["play", "--check", "failover.md"]).output().expect("it starts");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         started.elapsed()
     }
 }

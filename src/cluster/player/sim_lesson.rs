@@ -16,6 +16,7 @@ use kafkarium_command::{ClusterPredicate, Command};
 use kafkarium_sim::interactive::{InteractiveSim, SimLessonDriver};
 use kafkarium_sim::run::SimPhase;
 use kafkarium_sim::run::timeline::{SimSavepoint, SimTimeline};
+use kafkarium_sim::world::PredicateWatch;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use kafkarium_view::{LessonReaderAction, LessonState, LessonView};
 use std::collections::VecDeque;
@@ -370,10 +371,9 @@ impl SimLessonDriver for SimLesson {
                         || timeline.first_violation().is_some() != was_broken
                 }
                 LessonWait::Predicate(predicate, until) => {
-                    let holds = predicate.evaluate_on(timeline.world()).holds
-                        || timeline.run_until((*until).min(due), |world, _| {
-                            predicate.evaluate_on(world).holds
-                        });
+                    let mut watch = PredicateWatch::new(predicate);
+                    let holds = watch.holds(timeline.world())
+                        || timeline.run_until((*until).min(due), |world, _| watch.holds(world));
                     // When time is up, the command itself reports what is wrong.
                     holds || due >= *until
                 }

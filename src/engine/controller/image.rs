@@ -384,9 +384,19 @@ fn differing_keys<K: Ord + Clone, V: PartialEq>(
     a: &BTreeMap<K, V>,
     b: &BTreeMap<K, V>,
 ) -> BTreeSet<K> {
-    let removed = a.keys().filter(|key| !b.contains_key(*key));
-    let new = b.iter().filter(|(key, value)| a.get(*key) != Some(*value)).map(|(key, _)| key);
-    removed.chain(new).cloned().collect()
+    // Both maps are sorted, so one pass over them finds all.
+    let mut differing = BTreeSet::new();
+    let mut old = a.iter().peekable();
+    for (key, value) in b {
+        while let Some((removed, _)) = old.next_if(|(old_key, _)| *old_key < key) {
+            differing.insert(removed.clone());
+        }
+        if old.next_if(|(old_key, _)| *old_key == key) != Some((key, value)) {
+            differing.insert(key.clone());
+        }
+    }
+    differing.extend(old.map(|(removed, _)| removed.clone()));
+    differing
 }
 
 /// What records changed, so that readers of the image need not compare all of it.
@@ -414,6 +424,14 @@ mod tests {
 
     fn broker(n: i32) -> BrokerId {
         BrokerId(n)
+    }
+
+    #[test]
+    fn keys_differ_if_they_are_removed_added_or_have_another_value() {
+        let before = BTreeMap::from([(1, 'a'), (2, 'b'), (4, 'd'), (5, 'e'), (7, 'g')]);
+        let after = BTreeMap::from([(2, 'b'), (3, 'c'), (4, 'x'), (5, 'e')]);
+        assert_eq!(differing_keys(&before, &after), [1, 3, 4, 7].into());
+        assert_eq!(differing_keys(&after, &before), [1, 3, 4, 7].into());
     }
 
     fn sample() -> (MetadataImage, Vec<MetadataRecord>) {

@@ -9,7 +9,7 @@ use crate::observe::{
     ReplicaRole, ReplicaStateReport,
 };
 use kafkarium_base::log_summary::{BatchSummary, ProducerStateDetail};
-use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
 
@@ -36,6 +36,23 @@ impl ReplicaManager {
                 requested.iter().filter_map(|id| self.replica_snapshot(*id)).collect()
             }
         }
+    }
+
+    /// The first replica whose high watermark is beyond its log end, which is a bug. Unlike a
+    /// snapshot of all replicas, the search copies nothing.
+    pub fn find_high_watermark_beyond_log(&self) -> Option<ReplicaStateReport> {
+        let mut replicas = self.partitions.iter();
+        let (id, _) =
+            replicas.find(|(_, replica)| replica.high_watermark > replica.log.end_offset())?;
+        self.replica_snapshot(*id)
+    }
+
+    /// The replicas that this broker waits for before it advances a high watermark; `None` unless
+    /// it leads the partition in this epoch.
+    pub fn maximal_isr(&self, id: PartitionId, leader_epoch: i32) -> Option<Vec<BrokerId>> {
+        let replica = self.partitions.get(&id)?;
+        let leader = replica.as_leader()?;
+        (replica.leader_epoch == leader_epoch).then(|| leader.maximal_isr())
     }
 
     /// The content of one log. Only headers are read; a log that cannot be read shows no batches.

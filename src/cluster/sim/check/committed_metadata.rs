@@ -3,10 +3,16 @@
 //! as one for a while.)
 
 use crate::world::{SimStepOutcome, World};
-use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
+
+/// What a step has changed in the newest metadata.
+pub(super) struct MetadataChange {
+    pub before: Arc<MetadataImage>,
+    pub delta: MetadataDelta,
+}
 
 /// The newest metadata that any broker has applied.
 #[derive(Debug, Clone, Default)]
@@ -15,20 +21,35 @@ pub(crate) struct NewestAppliedMetadata {
 }
 
 impl NewestAppliedMetadata {
-    /// Adopts the metadata of the broker that took a step, if it is newer. Returns the metadata
-    /// before.
+    /// Adopts the metadata of the broker that took a step, if it is newer. Returns what has
+    /// changed.
     pub(super) fn update(
         &mut self,
         world: &World,
         outcome: &SimStepOutcome,
-    ) -> Option<Arc<MetadataImage>> {
+    ) -> Option<MetadataChange> {
         let running =
             || world.nodes[&outcome.stepped?].broker.as_ref().map(|broker| broker.metadata_image());
         let image = outcome.last_metadata.as_ref().or_else(running)?;
         if image.end_offset <= self.image.end_offset {
             return None;
         }
-        Some(std::mem::replace(&mut self.image, Arc::clone(image)))
+        let delta = MetadataImage::diff(&self.image, image);
+        Some(MetadataChange {
+            before: std::mem::replace(&mut self.image, Arc::clone(image)),
+            delta,
+        })
+    }
+
+    /// The partitions that are new or have another state after a change.
+    pub(super) fn changed_partitions<'a>(
+        &'a self,
+        change: &'a MetadataChange,
+    ) -> impl Iterator<Item = (PartitionId, &'a TopicImage, &'a PartitionState)> {
+        change.delta.partitions.iter().filter_map(|id| {
+            let topic = self.image.topics.get(&id.topic)?;
+            Some((*id, &**topic, topic.partitions.get(&id.partition)?))
+        })
     }
 
     pub(crate) fn image(&self) -> &MetadataImage {

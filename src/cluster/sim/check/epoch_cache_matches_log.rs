@@ -9,6 +9,7 @@ use crate::check::{CommittedBatchHistory, InvariantViolation};
 use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::collections::BTreeMap;
 
 const RULE: &str = "EpochCacheMatchesLog";
 
@@ -18,14 +19,19 @@ pub(super) fn check(
     outcome: &SimStepOutcome,
 ) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
-    for (at, event) in outcome.events.iter().enumerate() {
+
+    // One step can apply several epochs, and the log is seen after the last one.
+    let mut last_epochs = BTreeMap::new();
+    for event in &outcome.events {
+        if let EventKind::BecameLeader { partition, leader_epoch, .. } = event.kind {
+            last_epochs.insert(partition, leader_epoch);
+        }
+    }
+
+    for event in &outcome.events {
         match event.kind {
             EventKind::BecameLeader { partition, leader_epoch, .. } => {
-                // One step can apply several epochs, and the log is seen after the last one.
-                let is_last = !outcome.events[at + 1..].iter().any(|later| match later.kind {
-                    EventKind::BecameLeader { partition: other, .. } => other == partition,
-                    _ => false,
-                });
+                let is_last = last_epochs[&partition] == leader_epoch;
                 check_replica(history, world, id, partition, is_last.then_some(leader_epoch))?;
             }
             EventKind::BecameFollower { partition, .. }

@@ -3,7 +3,7 @@
 
 use crate::check::InvariantViolation;
 use crate::world::{SimStepOutcome, World};
-use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
+use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::rules::high_watermark_monotonic::{
     HighWatermarkChecker, RULE, check_epoch_start, check_within_log,
 };
@@ -56,6 +56,6 @@ impl SimHighWatermarkChecker {
 
 fn check_within_logs(world: &World, id: BrokerId) -> Result<(), InvariantViolation> {
     let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
-    let replicas = broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
-    replicas.iter().try_for_each(|replica| check_within_log(id, replica))
+    let replica = broker.replica_manager().find_high_watermark_beyond_log();
+    replica.map_or(Ok(()), |replica| check_within_log(id, &replica))
 }

@@ -5,17 +5,16 @@
 //! back, because it then registers as unclean.
 
 use crate::check::InvariantViolation;
-use crate::check::committed_metadata::NewestAppliedMetadata;
+use crate::check::committed_metadata::{MetadataChange, NewestAppliedMetadata};
 use crate::check::history::{CommittedBatchHistory, SimNewlyCommittedBatches};
 use crate::check::strong_isr::StrongIsrChecker;
 use crate::world::{SimStepOutcome, World};
-use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{EventKind, TruncationReason};
 
 const RULE: &str = "LeaderCandidateCompleteness";
 
 /// Checks the ELR after a commit, the new members of an ISR, and a replica that has truncated its
-/// log. `before` is the previous metadata, if this step has changed it.
+/// log.
 pub(super) fn check(
     metadata: &NewestAppliedMetadata,
     history: &CommittedBatchHistory,
@@ -23,7 +22,7 @@ pub(super) fn check(
     world: &World,
     outcome: &SimStepOutcome,
     new_commits: &[SimNewlyCommittedBatches],
-    before: Option<&MetadataImage>,
+    change: Option<&MetadataChange>,
 ) -> Result<(), InvariantViolation> {
     for SimNewlyCommittedBatches { partition, leader, .. } in new_commits {
         let Some(state) = metadata.partition(*partition) else { continue };
@@ -45,8 +44,8 @@ pub(super) fn check(
         }
     }
 
-    if let Some(before) = before {
-        check_new_isr_members(metadata, before, history, strong_isr, world)?;
+    if let Some(change) = change {
+        check_new_isr_members(metadata, change, history, strong_isr, world)?;
     }
 
     let Some(id) = outcome.stepped else { return Ok(()) };
@@ -77,13 +76,13 @@ pub(super) fn check(
 /// Checks that each replica which has just joined an ISR has all committed records.
 fn check_new_isr_members(
     metadata: &NewestAppliedMetadata,
-    before: &MetadataImage,
+    change: &MetadataChange,
     history: &CommittedBatchHistory,
     strong_isr: &StrongIsrChecker,
     world: &World,
 ) -> Result<(), InvariantViolation> {
-    for (id, _, state) in metadata.image().partitions() {
-        let old = before.partition(id).map_or(&[][..], |old| &old.isr);
+    for (id, _, state) in metadata.changed_partitions(change) {
+        let old = change.before.partition(id).map_or(&[][..], |old| &old.isr);
         let end = history.end_offset(id);
         let joined = state.isr.iter().filter(|member| {
             !old.contains(member) && !strong_isr.lost_power_since_join(world, id, **member)

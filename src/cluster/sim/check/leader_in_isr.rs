@@ -1,16 +1,16 @@
-//! LeaderInIsr (`observer/rules/leader_in_isr.rs`): checked for every partition after each decision
-//! of the controller.
+//! LeaderInIsr (`observer/rules/leader_in_isr.rs`): checked for every partition that a decision
+//! of the controller has changed.
 
 use crate::check::InvariantViolation;
-use crate::check::committed_metadata::NewestAppliedMetadata;
-use kafkarium_engine::controller::image::MetadataImage;
+use crate::check::committed_metadata::{MetadataChange, NewestAppliedMetadata};
 use kafkarium_observer::rules::leader_in_isr::check;
 
 pub(super) fn check_partitions(
     metadata: &NewestAppliedMetadata,
-    before: &MetadataImage,
+    change: &MetadataChange,
 ) -> Result<(), InvariantViolation> {
-    let mut partitions = metadata.image().partitions();
-    partitions
-        .try_for_each(|(id, topic, state)| check(&topic.name, id, before.partition(id), state))
+    let mut partitions = metadata.changed_partitions(change);
+    partitions.try_for_each(|(id, topic, state)| {
+        check(&topic.name, id, change.before.partition(id), state)
+    })
 }

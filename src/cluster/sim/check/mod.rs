@@ -40,8 +40,8 @@ mod valid_isr_and_elr;
 
 use crate::clients::SimClient;
 use crate::world::{SimStepOutcome, World};
+use committed_metadata::MetadataChange;
 use history::SimNewlyCommittedBatches;
-use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_observer::rules::list_or_none;
 
 pub(crate) use history::{CommittedBatchHistory, SimCommittedBatch};
@@ -84,15 +84,15 @@ impl SimInvariantCheckers {
         self.check_quorum(world, outcome)?;
 
         let new_commits = self.history.update(world, outcome)?;
-        let before = self.metadata.update(world, outcome);
+        let change = self.metadata.update(world, outcome);
         self.valid_isr_and_elr.record_unclean_starts(world, outcome);
-        if let Some(before) = &before {
-            leader_in_isr::check_partitions(&self.metadata, before)?;
-            self.valid_isr_and_elr.check(world, &self.metadata, before, outcome.stepped)?;
+        if let Some(change) = &change {
+            leader_in_isr::check_partitions(&self.metadata, change)?;
+            self.valid_isr_and_elr.check(world, &self.metadata, change, outcome.stepped)?;
         }
-        replication_quorum_superset::check(&self.metadata, world, outcome, before.is_some())?;
+        replication_quorum_superset::check(&self.metadata, world, outcome, change.as_ref())?;
 
-        self.check_records(world, outcome, &new_commits, before.as_deref())?;
+        self.check_records(world, outcome, &new_commits, change.as_ref())?;
         epoch_cache_matches_log::check(&self.history, world, outcome)?;
         replay_equals_live::check(&self.history, world, outcome)?;
         self.log_matching.check(&self.history, world, outcome)?;
@@ -148,7 +148,7 @@ impl SimInvariantCheckers {
         world: &World,
         outcome: &SimStepOutcome,
         new_commits: &[SimNewlyCommittedBatches],
-        before: Option<&MetadataImage>,
+        change: Option<&MetadataChange>,
     ) -> Result<(), InvariantViolation> {
         let history = &self.history;
         let metadata = &self.metadata;
@@ -163,7 +163,7 @@ impl SimInvariantCheckers {
             world,
             outcome,
             new_commits,
-            before,
+            change,
         )
     }
 

@@ -10,7 +10,6 @@ use kafkarium_base::config::TopicConfig;
 use kafkarium_base::log_summary::DescribedProducerState;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
 use kafkarium_engine::controller::record;
-use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::PartitionLog;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
@@ -71,10 +70,7 @@ fn check_producers(
     else {
         return Ok(());
     };
-    let Some(info) = node.disk.log_summaries().into_iter().find(|info| info.log == live.id())
-    else {
-        return Ok(());
-    };
+    let Some(info) = node.disk.log_summary(live.id()) else { return Ok(()) };
 
     let replayed = match PartitionLog::recover(&info, &node.disk, &TopicConfig::default()) {
         Ok(replayed) => replayed,
@@ -87,10 +83,7 @@ fn check_producers(
 
     // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp,
     // as in Kafka. That only changes when the producer expires.
-    let is_compacted = world
-        .nodes
-        .values()
-        .any(|node| node.disk.compacted_partitions().any(|rewritten| rewritten == partition));
+    let is_compacted = world.nodes.values().any(|node| node.disk.was_compacted(partition));
     let comparable = |producer: DescribedProducerState| {
         if is_compacted {
             DescribedProducerState { last_timestamp: 0, ..producer }

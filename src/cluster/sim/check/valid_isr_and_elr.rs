@@ -1,15 +1,15 @@
-//! ValidIsrAndElr (`observer/rules/valid_isr_and_elr.rs`): checked for every partition after each
-//! decision of the controller; and a broker that returns after an unclean stop is in neither ISR
-//! nor ELR (KIP-966).
+//! ValidIsrAndElr (`observer/rules/valid_isr_and_elr.rs`): checked for every partition that a
+//! decision of the controller concerns; and a broker that returns after an unclean stop is in
+//! neither ISR nor ELR (KIP-966).
 
 use crate::check::InvariantViolation;
-use crate::check::committed_metadata::NewestAppliedMetadata;
+use crate::check::committed_metadata::{MetadataChange, NewestAppliedMetadata};
 use crate::world::{SimStepOutcome, World};
-use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::image::TopicImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::rules::valid_isr_and_elr::{build_violation, check};
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
@@ -40,10 +40,11 @@ impl IsrElrChecker {
         &self,
         world: &World,
         metadata: &NewestAppliedMetadata,
-        before: &MetadataImage,
+        change: &MetadataChange,
         stepped: Option<BrokerId>,
     ) -> Result<(), InvariantViolation> {
         let image = metadata.image();
+        let MetadataChange { before, delta } = change;
         let Some(cluster) = stepped.map(|id| &world.nodes[&id].config.cluster) else {
             return Ok(());
         };
@@ -58,13 +59,20 @@ impl IsrElrChecker {
             .map(|(id, _)| *id)
             .collect();
 
-        for (id, topic, state) in image.partitions() {
+        let check_partition = |(id, topic, state): (PartitionId, &TopicImage, &PartitionState)| {
             check(image, cluster, &topic.name, id, state)?;
-            if let Some(wrong) = describe_unclean_member(state, &restarted) {
-                return Err(build_violation(&topic.name, id, state, &wrong));
+            match describe_unclean_member(state, &restarted) {
+                Some(wrong) => Err(build_violation(&topic.name, id, state, &wrong)),
+                None => Ok(()),
             }
+        };
+
+        // A fenced broker, or another minimum of the ISR, can make any partition invalid.
+        if delta.brokers.is_empty() && delta.configs.is_empty() && !delta.has_new_features {
+            metadata.changed_partitions(change).try_for_each(check_partition)
+        } else {
+            image.partitions().try_for_each(check_partition)
         }
-        Ok(())
     }
 }
 

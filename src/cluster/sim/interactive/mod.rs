@@ -27,9 +27,8 @@ use crate::run::timeline::execute::resolve_brokers;
 use crate::run::timeline::execute::tail::SimTailReader;
 use crate::run::timeline::{SimMoment, SimTimeline};
 use crate::run::{SimPhase, SimRun};
-use crate::world::World;
+use crate::world::{PredicateWatch, World};
 use kafkarium_base::time::Instant;
-use kafkarium_cluster::execute::LogCheckLimiter;
 use kafkarium_command::limits::{SIMULATED_BYTES, SIMULATED_TIME};
 use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
@@ -422,9 +421,9 @@ impl InteractiveSim {
         }
 
         let end = self.timeline.now() + RUN_UNTIL_MAX;
-        let mut limiter = LogCheckLimiter::default();
-        if !self.timeline.world().ends_wait(predicate, &mut limiter) {
-            self.timeline.run_until(end, |world, _| world.ends_wait(predicate, &mut limiter));
+        let mut watch = PredicateWatch::new(predicate);
+        if !watch.ends_wait(self.timeline.world()) {
+            self.timeline.run_until(end, |world, _| watch.ends_wait(world));
         }
 
         let result = self.timeline.world().check_predicate(predicate);

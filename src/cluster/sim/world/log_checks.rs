@@ -7,7 +7,6 @@
 use super::disk::DiskFailureMode;
 use super::{SimBroker, World};
 use kafkarium_cluster::ack_audit::{CheckedLosses, CorruptedBatches, DiskLogs};
-use kafkarium_cluster::execute::LogCheckLimiter;
 use kafkarium_cluster::ledger_catch_up::{self, CommittedLogReader, READ_BYTES_MAX};
 use kafkarium_command::predicate::{ClusterMetric, PredicateResult, RecordCount};
 use kafkarium_command::{ClusterPredicate, PartitionArg};
@@ -35,17 +34,6 @@ impl World {
     pub fn check_predicate(&self, predicate: &ClusterPredicate) -> PredicateResult {
         let from_logs = predicate.evaluate_on_logs(|metric| self.count_in_logs(metric));
         from_logs.unwrap_or_else(|| predicate.explain_on(self))
-    }
-
-    /// Whether a `wait` ends now: its condition holds, and the logs confirm a cached count.
-    pub(crate) fn ends_wait(
-        &self,
-        predicate: &ClusterPredicate,
-        limiter: &mut LogCheckLimiter,
-    ) -> bool {
-        predicate.evaluate_on(self).holds
-            && (predicate.metric_counted_in_logs().is_none()
-                || (limiter.try_acquire(self.now) && self.check_predicate(predicate).holds))
     }
 
     /// See `HostQueries::count_in_logs`.

@@ -17,6 +17,7 @@ mod memory_limit;
 mod names;
 pub(crate) mod network;
 mod node;
+mod predicate_watch;
 mod quotas;
 mod reordering;
 #[cfg(test)]
@@ -57,6 +58,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use node::{SimBroker, SimProcessState};
+pub use predicate_watch::PredicateWatch;
 
 /// A restart within this time after the last start counts towards a crash loop.
 const SHORT_UPTIME: Duration = Duration::from_millis(1_000);

@@ -46,6 +46,16 @@ pub struct SimDiskPartitionLog {
 }
 
 impl SimDiskPartitionLog {
+    fn to_summary(&self, log: LogId) -> StoreLogSummary {
+        StoreLogSummary {
+            log,
+            partition: self.partition,
+            topic: self.topic.clone(),
+            start_offset: self.start_offset,
+            end_offset: self.end_offset,
+        }
+    }
+
     /// The index of the batch that holds an offset, or of the first after it.
     pub(crate) fn batch_index(&self, offset: i64) -> usize {
         self.batches.partition_point(|batch| batch.header.last_offset() < offset)
@@ -505,6 +515,11 @@ impl SimDisk {
         self.compacted.iter().copied()
     }
 
+    /// Whether a partition was compacted.
+    pub(crate) fn was_compacted(&self, partition: PartitionId) -> bool {
+        self.compacted.contains(&partition)
+    }
+
     /// Why the disk refuses, if it does.
     pub fn fault(&self) -> Option<DiskFailureMode> {
         self.fault
@@ -599,18 +614,16 @@ impl SimDisk {
     pub fn log(&self, log: LogId) -> Option<&SimDiskPartitionLog> {
         self.live.logs.get(&log).map(Arc::as_ref)
     }
+
+    /// What [`LogReader::log_summaries`] has about one log.
+    pub(crate) fn log_summary(&self, log: LogId) -> Option<StoreLogSummary> {
+        Some(self.log(log)?.to_summary(log))
+    }
 }
 
 impl LogReader for SimDisk {
     fn log_summaries(&self) -> Vec<StoreLogSummary> {
-        let info = |(log, data): (&LogId, &Arc<SimDiskPartitionLog>)| StoreLogSummary {
-            log: *log,
-            partition: data.partition,
-            topic: data.topic.clone(),
-            start_offset: data.start_offset,
-            end_offset: data.end_offset,
-        };
-        self.live.logs.iter().map(info).collect()
+        self.live.logs.iter().map(|(id, log)| log.to_summary(*id)).collect()
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {

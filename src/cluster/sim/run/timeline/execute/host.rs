@@ -8,14 +8,14 @@ use super::{
 };
 use crate::run::SimPhase;
 use crate::run::timeline::SimTimeline;
-use crate::world::{SimBroker, SimProcessState, World};
+use crate::world::{PredicateWatch, SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::{
     AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
     ClusterCommandHost, CommandError, HostClients, HostFaults, HostIdentity, HostKind,
-    HostLifecycle, HostNodes, HostQueries, HostTime, LogCheckLimiter, ObservationTime,
+    HostLifecycle, HostNodes, HostQueries, HostTime, ObservationTime,
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{
@@ -416,8 +416,8 @@ impl HostTime for SimTimeline {
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
-        let mut limiter = LogCheckLimiter::default();
-        advance_until(self, within_ms, |world| world.ends_wait(predicate, &mut limiter));
+        let mut watch = PredicateWatch::new(predicate);
+        advance_until(self, within_ms, |world| watch.ends_wait(world));
         self.world().check_predicate(predicate)
     }
 

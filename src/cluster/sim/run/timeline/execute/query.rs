@@ -42,20 +42,31 @@ pub(crate) fn newest_image(world: &World) -> Option<&Arc<MetadataImage>> {
     world.newest_image()
 }
 
-/// Whether a broker runs and serves clients.
-fn is_serving(world: &World, id: BrokerId) -> bool {
-    let runs = |node: &&SimBroker| node.power == SimProcessState::On;
-    world
-        .nodes
-        .get(&id)
-        .filter(runs)
-        .and_then(|node| node.broker.as_ref())
-        .is_some_and(Broker::serves_clients)
+impl World {
+    /// Whether a broker runs and serves clients.
+    pub(crate) fn is_serving(&self, id: BrokerId) -> bool {
+        let runs = |node: &&SimBroker| node.power == SimProcessState::On;
+        self.nodes
+            .get(&id)
+            .filter(runs)
+            .and_then(|node| node.broker.as_ref())
+            .is_some_and(Broker::serves_clients)
+    }
+
+    /// The brokers that have been down for so long that an ISR which has them is outdated.
+    pub(crate) fn long_down_brokers(&self) -> Vec<BrokerId> {
+        let is_long_down = |node: &SimBroker| {
+            let limit_ms =
+                OUTDATED_ISR_SESSION_TIMEOUTS * node.config.cluster.broker_session_timeout_ms;
+            node.power != SimProcessState::On && self.now >= node.down_since.plus_millis(limit_ms)
+        };
+        self.brokers().filter(|(_, node)| is_long_down(node)).map(|(id, _)| *id).collect()
+    }
 }
 
 /// A partition's leader, if it serves clients.
 pub(super) fn serving_leader(world: &World, state: &PartitionState) -> Option<BrokerId> {
-    state.reachable_leader(|broker| is_serving(world, broker))
+    state.reachable_leader(|broker| world.is_serving(broker))
 }
 
 /// The state of a broker's process. Only an observer knows how a process has ended.
@@ -70,7 +81,7 @@ pub(super) fn broker_state(world: &World, id: BrokerId) -> Option<BrokerState> {
         SimProcessState::Off => BrokerState::Killed,
         SimProcessState::Suspended => BrokerState::Suspended,
         SimProcessState::On if node.config.is_dedicated_controller => BrokerState::Running,
-        SimProcessState::On if !is_serving(world, id) => BrokerState::Starting,
+        SimProcessState::On if !world.is_serving(id) => BrokerState::Starting,
         SimProcessState::On if is_fenced() => BrokerState::Fenced,
         SimProcessState::On => BrokerState::Running,
     })
@@ -196,7 +207,7 @@ fn readable_offsets(world: &World, id: PartitionId) -> Option<Range<i64>> {
 /// Sets the lag of a share group, as the leaders and the coordinators report it.
 fn add_share_lag(world: &World, group: &GroupSnapshot, values: &mut GroupPredicateValues) {
     let Some(image) = newest_image(world) else { return };
-    let serving = world.nodes.iter().filter(|(id, _)| is_serving(world, **id));
+    let serving = world.nodes.iter().filter(|(id, _)| world.is_serving(**id));
     let brokers = serving.filter_map(|(_, node)| node.broker.as_ref());
     let stored: Vec<_> = brokers.flat_map(Broker::stored_share_progress).collect();
     let reports = share_leader_reports(world, &group.group);
@@ -384,13 +395,7 @@ impl ClusterPredicateValueSource for World {
     }
 
     fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {
-        let is_long_down = |node: &SimBroker| {
-            let limit_ms =
-                OUTDATED_ISR_SESSION_TIMEOUTS * node.config.cluster.broker_session_timeout_ms;
-            node.power != SimProcessState::On && self.now >= node.down_since.plus_millis(limit_ms)
-        };
-        let down = self.brokers().filter(|(_, node)| is_long_down(node)).map(|(id, _)| *id);
-        let down: Vec<BrokerId> = down.collect();
+        let down = self.long_down_brokers();
         if down.is_empty() {
             return Vec::new();
         }
