@@ -2,12 +2,17 @@
 
 use kafka_protocol::messages::DescribeAclsRequest;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
-use kafkarium_base::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use kafkarium_base::acl::{
+    Acl, AclIndex, Operation, PatternType, Permission, ResourceType, WILDCARD,
+};
+use std::collections::BTreeMap;
 
 /// The code for "any" in a filter.
 const ANY: i8 = 1;
 /// The code for every pattern that matches the name.
 const MATCH: i8 = 2;
+/// For so many filters, comparing each with all ACLs costs less than building an index.
+const SCANNING_FILTERS_MAX: usize = 16;
 
 /// How a filter compares its name with an ACL's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,6 +97,45 @@ impl<'a> AclBindingFilter<'a> {
     }
 }
 
+/// Finds the ACLs of the filters in one request. Clients delete many ACLs with a filter for each,
+/// so a filter is compared only with those that have its name or its principal.
+#[derive(Default)]
+pub(crate) struct AclSearch<'a> {
+    all: Vec<&'a Acl>,
+    by_name: BTreeMap<&'a str, Vec<&'a Acl>>,
+    by_principal: BTreeMap<&'a str, Vec<&'a Acl>>,
+}
+
+impl<'a> AclSearch<'a> {
+    /// Prepares the search for so many filters.
+    pub(crate) fn new(acls: &'a AclIndex, filter_count: usize) -> AclSearch<'a> {
+        let mut search = AclSearch { all: acls.iter().collect(), ..AclSearch::default() };
+        if filter_count > SCANNING_FILTERS_MAX {
+            for &acl in &search.all {
+                search.by_name.entry(&acl.name).or_default().push(acl);
+                search.by_principal.entry(&acl.principal).or_default().push(acl);
+            }
+        }
+        search
+    }
+
+    /// The ACLs that a filter matches, in the order of [`AclIndex::iter`].
+    pub(crate) fn find(&self, filter: &AclBindingFilter<'_>) -> Vec<&'a Acl> {
+        let exact_name = if filter.pattern == AclNameMatchMode::Match { None } else { filter.name };
+
+        let mut candidates = &self.all[..];
+        for (index, key) in [(&self.by_name, exact_name), (&self.by_principal, filter.principal)] {
+            if let Some(key) = key
+                && !index.is_empty()
+            {
+                let with_key = index.get(key).map_or(&[][..], Vec::as_slice);
+                candidates = std::cmp::min_by_key(candidates, with_key, |acls| acls.len());
+            }
+        }
+        candidates.iter().copied().filter(|acl| filter.matches(acl)).collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -143,6 +187,30 @@ mod tests {
                 expected,
                 "{name:?} {pattern}"
             );
+        }
+    }
+
+    #[test]
+    fn a_search_with_an_index_finds_what_a_comparison_with_all_acls_does() {
+        let mut acls = AclIndex::default();
+        for name in ["orders", "ord", WILDCARD] {
+            for pattern in [PatternType::Literal, PatternType::Prefixed] {
+                acls.insert(acl(name, pattern));
+                acls.insert(Acl { principal: format!("User:{name}"), ..acl(name, pattern) });
+            }
+        }
+
+        let search = AclSearch::new(&acls, SCANNING_FILTERS_MAX + 1);
+        for name in [None, Some("orders"), Some("order")] {
+            for principal in [None, Some("User:app"), Some("User:ord"), Some("User:other")] {
+                for pattern in [ANY, MATCH, 3, 4] {
+                    let principal = principal.map(StrBytes::from_static_str);
+                    let request = request(name, pattern).with_principal_filter(principal);
+                    let filter = AclBindingFilter::from_describe_request(&request).expect("known");
+                    let expected = Vec::from_iter(acls.iter().filter(|acl| filter.matches(acl)));
+                    assert_eq!(search.find(&filter), expected, "{filter:?}");
+                }
+            }
         }
     }
 

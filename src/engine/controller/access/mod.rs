@@ -2,7 +2,7 @@
 //! to 3; `AclControlManager`), passwords (AlterUserScramCredentials, key 51, version 0, KIP-554;
 //! `ScramControlManager`) and delegation tokens (`tokens.rs`).
 
-use crate::access::filter::AclBindingFilter;
+use crate::access::filter::{AclBindingFilter, AclSearch};
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential};
 use crate::api::admin_handler::{ControllerAdminRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerAdminDecisionContext;
@@ -142,6 +142,8 @@ impl ControllerAdminRequestHandler for DeleteAclsRequest {
             return build_delete_acls_response(self.filters.iter().map(|_| disabled()));
         }
 
+        let search = AclSearch::new(&image.access.acls, self.filters.len());
+
         // Several filters can match the same ACL. Each of them reports it, but it is removed once.
         let mut removed = BTreeSet::new();
         let mut results = Vec::with_capacity(self.filters.len());
@@ -150,8 +152,7 @@ impl ControllerAdminRequestHandler for DeleteAclsRequest {
                 results.push(invalid_request("Unknown patternFilter."));
                 continue;
             };
-            let matching: Vec<&Acl> =
-                image.access.acls.iter().filter(|acl| filter.matches(acl)).collect();
+            let matching = search.find(&filter);
             removed.extend(matching.iter().copied().cloned());
             results.push(Ok(matching));
         }
