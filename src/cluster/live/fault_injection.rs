@@ -109,7 +109,7 @@ impl Supervisor {
             FaultEvent::Ended { text, broker } => HostHistoryEvent::FaultEnded { text, broker },
         });
         self.observe_process_faults();
-        self.host.lock_observer().observer.set_faults(self.host.list_faults());
+        self.host.publish_faults();
     }
 
     /// Lists the brokers that are down or suspended among the active faults.

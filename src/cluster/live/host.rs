@@ -60,6 +60,8 @@ pub(crate) struct LiveHostState {
     subscriptions: Mutex<GroupSubscriptions>,
     /// Whether a link may have a fault: only then are links checked.
     has_faults: AtomicBool,
+    /// Whether the faults have changed since the observer got them.
+    has_unobserved_faults: AtomicBool,
     peers: RwLock<PeerMailboxes>,
     next_id: AtomicU64,
     /// How many connections may be open.
@@ -127,6 +129,7 @@ impl LiveHostState {
             client_errors: Mutex::default(),
             subscriptions: Mutex::default(),
             has_faults: AtomicBool::new(false),
+            has_unobserved_faults: AtomicBool::new(false),
             peers: RwLock::default(),
             next_id: AtomicU64::new(1),
             connection_limit: ClusterConnectionLimit::new(fd_limit::raise_fd_limit()),
@@ -170,7 +173,8 @@ impl LiveHostState {
             self.intervention_ms.store(self.clock.now().as_millis(), Ordering::Relaxed);
         }
 
-        let mut observer = self.lock_observer();
+        // Each new fault is an event, so this does not list the faults.
+        let mut observer = self.live_observer.lock().unwrap_or_else(PoisonError::into_inner);
         // The observer gets the earlier events of brokers first, to keep the order of the history.
         observer.observe_new_events(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);
@@ -250,7 +254,22 @@ impl LiveHostState {
 
     /// The observer and its state, to read or to update.
     pub(crate) fn lock_observer(&self) -> MutexGuard<'_, LiveObserver> {
-        self.live_observer.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut observed = self.live_observer.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.has_unobserved_faults.swap(false, Ordering::AcqRel) {
+            observed.observer.set_faults(self.list_faults());
+        }
+        observed
+    }
+
+    /// Gives the observer the faults after a change. It gets a long list only when it is next read,
+    /// so that a script which adds many faults does not list all of them for each.
+    pub(crate) fn publish_faults(&self) {
+        const SHORT_LIST_MAX: usize = 32;
+
+        self.has_unobserved_faults.store(true, Ordering::Release);
+        if self.with_faults(|faults| faults.injected().nth(SHORT_LIST_MAX).is_none()) {
+            drop(self.lock_observer());
+        }
     }
 
     /// Adds a broker that starts.

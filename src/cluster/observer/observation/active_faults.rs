@@ -10,6 +10,7 @@ use kafkarium_faults::{
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{FaultBadge, LinkTraffic, TimelineEventKind};
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The present state of a link, as its host reports it.
@@ -75,6 +76,8 @@ pub(crate) struct ObservedFaults {
     /// The newest first.
     active: Vec<ActiveFault>,
     ongoing_events: Vec<OngoingFaultEvent>,
+    /// The faults that an ongoing event reports.
+    reported: BTreeSet<FaultId>,
     links: BTreeMap<Link, ObservedLink>,
 }
 
@@ -84,7 +87,7 @@ impl ObservedFaults {
         active: Vec<ActiveFault>,
         links: BTreeMap<Link, ObservedLink>,
     ) -> ObservedFaults {
-        ObservedFaults { active, ongoing_events: Vec::new(), links }
+        ObservedFaults { active, links, ..ObservedFaults::default() }
     }
 
     /// A copy without what only the end of a fault needs.
@@ -131,20 +134,33 @@ impl ObservedFaults {
         faults: Vec<ActiveFault>,
         timeline: &mut ObservedTimeline,
     ) -> bool {
-        let active_ids: BTreeSet<&FaultId> = faults.iter().flat_map(|fault| &fault.ids).collect();
+        let by_id: BTreeMap<FaultId, &ActiveFault> =
+            faults.iter().flat_map(|fault| fault.ids.iter().map(move |id| (*id, fault))).collect();
+
         let has_ended =
-            |event: &mut OngoingFaultEvent| !event.faults.iter().any(|id| active_ids.contains(id));
+            |event: &mut OngoingFaultEvent| !event.faults.iter().any(|id| by_id.contains_key(id));
+        let count_before = self.ongoing_events.len();
         for ended in self.ongoing_events.extract_if(.., has_ended) {
             timeline.end_event(ended.event);
         }
+        if self.ongoing_events.len() < count_before {
+            let ongoing = self.ongoing_events.iter();
+            self.reported = ongoing.flat_map(|event| &event.faults).copied().collect();
+        }
+
+        for ongoing in &self.ongoing_events {
+            // In the order of the list, where both directions of a link can share a row.
+            let reported = ongoing.faults.iter().filter_map(|id| by_id.get(id));
+            let mut of_links = Vec::from_iter(reported.filter(|fault| !fault.links.is_empty()));
+            of_links.sort_by_key(|fault| Reverse((fault.since_ms, fault.ids[0])));
+            of_links.dedup_by_key(|fault| fault.ids[0]);
+            if !of_links.is_empty() {
+                let links = of_links.iter().flat_map(|fault| fault.links.iter().copied());
+                timeline.events_mut().add_links(ongoing.event, links);
+            }
+        }
 
         let has_changed = faults != self.active;
-        for ongoing in &self.ongoing_events {
-            let reported =
-                faults.iter().filter(|one| one.ids.iter().any(|id| ongoing.reports(*id)));
-            let links = reported.flat_map(|fault| fault.links.iter().copied());
-            timeline.events_mut().add_links(ongoing.event, links);
-        }
         self.active = faults;
         has_changed
     }
@@ -171,6 +187,7 @@ impl ObservedFaults {
         });
 
         if is_ongoing {
+            self.reported.extend(&faults);
             self.ongoing_events.push(OngoingFaultEvent { event, faults });
         }
         event
@@ -178,7 +195,7 @@ impl ObservedFaults {
 
     /// Whether an ongoing event reports this fault.
     pub(crate) fn has_event(&self, fault: FaultId) -> bool {
-        self.ongoing_events.iter().any(|event| event.reports(fault))
+        self.reported.contains(&fault)
     }
 
     /// The event that reports an active fault.
