@@ -113,3 +113,31 @@ fn a_query_runs_on_the_command_line() {
     );
     assert_eq!((out.as_str(), err.as_str()), ("value\ndelete\n", ""));
 }
+
+#[test]
+fn tables_about_the_cluster_have_the_values_of_each_topic_and_group() {
+    let server = server_with_orders();
+    server.ctl("produce big-orders --count 4");
+    server.ctl("topic alter big-orders --config retention.ms=1234567");
+    server.ctl("group reset billing orders --to earliest --execute");
+    server.ctl("group reset billing big-orders --to latest --execute");
+    server.ctl("group reset mail big-orders --to earliest --execute");
+    let rows = |query: &str| {
+        let Ended { stdout, stderr, .. } = sql_command(&server, &["--output", "csv", query]);
+        assert_eq!(stderr, "");
+        Vec::from_iter(stdout.lines().skip(1).map(str::to_owned))
+    };
+
+    let ends = "select topic, sum(high_watermark) from kafkarium_partitions \
+                where topic like '%orders' group by 1";
+    assert_eq!(rows(ends), ["big-orders,4", "orders,101"]);
+    assert_eq!(rows("select count(*) from kafkarium_partitions where topic = 'no such'"), ["0"]);
+    assert_eq!(
+        rows("select name, state, topic, sum(lag) from kafkarium_groups group by 1, 3"),
+        ["billing,Empty,big-orders,0", "billing,Empty,orders,101", "mail,Empty,big-orders,4"]
+    );
+    assert_eq!(
+        rows("select entity from kafkarium_settings where value = '1234567'"),
+        ["big-orders"]
+    );
+}

@@ -161,6 +161,29 @@ pub(super) fn describe(
 ) -> Result<SettingList, AdminError> {
     let mut configs = fetch_settings(entity, transport)?;
     configs.retain(|config| all || config.config_source != DEFAULT_CONFIG);
+    Ok(SettingList { entity: entity.clone(), settings: to_described_settings(configs) })
+}
+
+/// All settings of each of these topics, after its name.
+pub(super) fn describe_topics(
+    names: &[String],
+    transport: &mut dyn Transport,
+) -> Result<Vec<(String, Vec<DescribedSetting>)>, AdminError> {
+    let request = describe_configs_request(TOPIC_RESOURCE, names.iter().cloned(), None);
+    let response = send_request!(transport, DestinationBroker::Any, DescribeConfigs, request)?;
+
+    let mut topics = Vec::new();
+    for result in response.results {
+        let name = result.resource_name.to_string();
+        let entity = ConfigResourceArg::Topic(name.clone());
+        check_error(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
+        topics.push((name, to_described_settings(result.configs)));
+    }
+    Ok(topics)
+}
+
+/// The settings of a response, in the order of their names.
+fn to_described_settings(mut configs: Vec<DescribeConfigsResourceResult>) -> Vec<DescribedSetting> {
     configs.sort_by(|a, b| a.name.cmp(&b.name));
 
     let settings = configs.into_iter().map(|config| DescribedSetting {
@@ -171,7 +194,7 @@ pub(super) fn describe(
         is_read_only: config.read_only,
         is_sensitive: config.is_sensitive,
     });
-    Ok(SettingList { entity: entity.clone(), settings: settings.collect() })
+    settings.collect()
 }
 
 /// Whether a group has settings of its own. A cluster that refuses the request, as before Kafka

@@ -5,12 +5,12 @@
 //! and then how many brokers list the responder as alive, because an ISR can change within an
 //! epoch.
 
-use super::{AdminError, Transport, fetch_metadata, from_wire_broker_id};
-use kafka_protocol::messages::MetadataResponse;
+use super::{AdminError, Transport, fetch_metadata_of_topics, from_wire_broker_id};
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
+use kafka_protocol::messages::{MetadataResponse, TopicName};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::codec::Response;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
 use std::collections::BTreeMap;
 
 /// At most this many brokers are compared.
@@ -31,7 +31,15 @@ pub fn fetch_current_metadata(
     topic: &str,
     transport: &mut dyn Transport,
 ) -> Result<CurrentMetadata, AdminError> {
-    let first = fetch_metadata(Some(topic), transport)?;
+    fetch_current_metadata_of_topics(Some(&[topic.to_owned()]), transport)
+}
+
+/// The same for several topics, or for all with `None`.
+pub(crate) fn fetch_current_metadata_of_topics(
+    names: Option<&[String]>,
+    transport: &mut dyn Transport,
+) -> Result<CurrentMetadata, AdminError> {
+    let first = fetch_metadata_of_topics(names, transport)?;
     if first.brokers.len() < 2 {
         return Ok(CurrentMetadata { response: first, source: None });
     }
@@ -45,7 +53,7 @@ pub fn fetch_current_metadata(
     let brokers: Vec<BrokerId> =
         brokers.into_iter().take(COMPARED_BROKERS_MAX).map(from_wire_broker_id).collect();
 
-    let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), false);
+    let request = ClientMetadataCache::build_request(names, false);
     let mut responses = Vec::new();
     for (broker, response) in transport.send_to_each(&brokers, &request) {
         if let Response::Metadata(response) = response {
@@ -59,6 +67,10 @@ fn choose_metadata(
     first: MetadataResponse,
     responses: Vec<(BrokerId, MetadataResponse)>,
 ) -> CurrentMetadata {
+    if responses.iter().all(|(_, response)| response.topics == first.topics) {
+        return CurrentMetadata { response: first, source: None };
+    }
+
     match responses.iter().max_by_key(|(broker, response)| {
         let is_current = !responses.iter().any(|(_, other)| is_behind(response, other));
         let listed_by =
@@ -81,16 +93,21 @@ fn find_broker(response: &MetadataResponse, id: BrokerId) -> Option<&MetadataRes
 
 /// Whether `other` has a higher leader epoch for some partition of the same topic.
 fn is_behind(response: &MetadataResponse, other: &MetadataResponse) -> bool {
-    let (Some(topic), Some(other)) = (response.topics.first(), other.topics.first()) else {
-        return false;
-    };
-    let epochs: BTreeMap<i32, i32> =
-        other.partitions.iter().map(|one| (one.partition_index, one.leader_epoch)).collect();
+    let newer = leader_epochs(other);
+    leader_epochs(response).iter().any(|(partition, epoch)| newer.get(partition) > Some(epoch))
+}
 
-    topic.topic_id == other.topic_id
-        && topic.partitions.iter().any(|one| {
-            epochs.get(&one.partition_index).is_some_and(|epoch| *epoch > one.leader_epoch)
-        })
+/// The leader epoch of each partition, by the id and the name of its topic and by its number. Old
+/// brokers report no ids.
+fn leader_epochs(response: &MetadataResponse) -> BTreeMap<(TopicId, Option<&TopicName>, i32), i32> {
+    let mut epochs = BTreeMap::new();
+    for topic in &response.topics {
+        for one in &topic.partitions {
+            let partition = (TopicId(topic.topic_id), topic.name.as_ref(), one.partition_index);
+            epochs.insert(partition, one.leader_epoch);
+        }
+    }
+    epochs
 }
 
 #[cfg(test)]

@@ -517,7 +517,7 @@ impl AdminError {
 
         let partial = compared.filter(|cause| *cause != reason).map(|cause| PartialResult {
             text: String::new(),
-            data: serde_json::Value::Null,
+            data: serde_json::Value::Null.into(),
             cause,
             missing_partitions: Vec::new(),
         });
@@ -635,8 +635,15 @@ fn fetch_metadata(
     topic: Option<&str>,
     transport: &mut dyn Transport,
 ) -> Result<MetadataResponse, AdminError> {
-    let names = topic.map(|name| vec![name.to_owned()]);
-    let request = ClientMetadataCache::build_request(names.as_deref(), false);
+    fetch_metadata_of_topics(topic.map(|name| vec![name.to_owned()]).as_deref(), transport)
+}
+
+/// The same for several topics.
+fn fetch_metadata_of_topics(
+    names: Option<&[String]>,
+    transport: &mut dyn Transport,
+) -> Result<MetadataResponse, AdminError> {
+    let request = ClientMetadataCache::build_request(names, false);
     unpack_response!(Metadata, retry::send_read(transport, DestinationBroker::Any, request))
 }
 

@@ -8,6 +8,7 @@ use crate::{
     AdminError, ListedTopic, TopicDescription, Transport, retry_or_explain, topics, transactions,
 };
 use kafkarium_command::{ConfigResourceArg, NameListArgs};
+use std::collections::BTreeMap;
 
 /// All topics, with the internal ones last.
 pub fn topics(transport: &mut dyn Transport) -> Result<Vec<ListedTopic>, String> {
@@ -15,9 +16,13 @@ pub fn topics(transport: &mut dyn Transport) -> Result<Vec<ListedTopic>, String>
     Ok(retry_or_explain(transport, |transport| topics::list(&all, true, transport))?.topics)
 }
 
-/// A topic with its partitions.
-pub fn topic(name: &str, transport: &mut dyn Transport) -> Result<TopicDescription, String> {
-    retry_or_explain(transport, |transport| topics::describe(name, transport))
+/// The partitions of all topics, or of one if it exists. Settings and eligible leaders are left
+/// out.
+pub fn partitions(
+    topic: Option<&str>,
+    transport: &mut dyn Transport,
+) -> Result<Vec<TopicDescription>, String> {
+    retry_or_explain(transport, |transport| topics::describe_many(topic, transport))
 }
 
 /// All groups, in the order of their names.
@@ -26,9 +31,13 @@ pub fn groups(transport: &mut dyn Transport) -> Result<Vec<ListedGroup>, String>
     Ok(require_complete(list, transport)?.groups)
 }
 
-/// A group with its offsets.
-pub fn group(name: &str, transport: &mut dyn Transport) -> Result<GroupReport, String> {
-    retry_or_explain(transport, |transport| groups::describe::describe(name, transport))
+/// Each of these groups with its offsets. They share their requests.
+pub fn group_reports(
+    listed: &[ListedGroup],
+    transport: &mut dyn Transport,
+) -> Result<Vec<GroupReport>, String> {
+    groups::describe::describe_many(listed, transport)
+        .map_err(|error| error.into_message(transport))
 }
 
 /// All settings of a resource, with the defaults.
@@ -38,6 +47,22 @@ pub fn settings(
 ) -> Result<Vec<DescribedSetting>, String> {
     Ok(retry_or_explain(transport, |transport| configs::describe(entity, true, transport))?
         .settings)
+}
+
+/// The same for each of these topics, with a request for many of them.
+pub fn settings_of_topics(
+    names: &[String],
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<String, Vec<DescribedSetting>>, String> {
+    /// A topic's settings take about 2 kB of the response.
+    const TOPICS_PER_REQUEST: usize = 500;
+
+    let mut settings = BTreeMap::new();
+    for names in names.chunks(TOPICS_PER_REQUEST) {
+        let describe = |transport: &mut dyn Transport| configs::describe_topics(names, transport);
+        settings.extend(retry_or_explain(transport, describe)?);
+    }
+    Ok(settings)
 }
 
 /// All transactional ids, in their order.

@@ -61,7 +61,7 @@ fn run_script(line: &str, responses: Vec<Response>) -> (Reply, ScriptedTransport
 
 fn expect_done(reply: Reply) -> (String, Value) {
     match reply {
-        Reply::Done { text, data, .. } => (text, data),
+        Reply::Done { text, data, .. } => (text, data.into_value()),
         Reply::Failed { reason, .. } => panic!("failed: {reason}"),
     }
 }
@@ -100,7 +100,9 @@ fn offsets(found: &[(i32, i64)]) -> Response {
     let parts = found.iter().map(|(index, offset)| {
         ListOffsetsPartitionResponse::default().with_partition_index(*index).with_offset(*offset)
     });
-    let topic = ListOffsetsTopicResponse::default().with_partitions(parts.collect());
+    let topic = ListOffsetsTopicResponse::default()
+        .with_name(TopicName(str_bytes("orders")))
+        .with_partitions(parts.collect());
     Response::ListOffsets(ListOffsetsResponse::default().with_topics(vec![topic]))
 }
 
@@ -179,6 +181,50 @@ fn errors_carry_kafkas_name_and_the_brokers_message() {
     let failed = expect_failure(run_script("topic create orders", responses).0);
     assert_eq!(failed, "orders: TOPIC_ALREADY_EXISTS: Topic 'orders' already exists.");
     assert_eq!(expect_failure(run_script("topic list", vec![]).0), "nobody answers");
+}
+
+#[test]
+fn only_the_refusal_of_too_many_partitions_gets_their_limit() {
+    let refusal = |message| {
+        let responses = vec![create_topics_response(ErrorCode::PolicyViolation, Some(message))];
+        expect_failure(run_script("topic create orders --partitions 10001", responses).0)
+    };
+    assert_eq!(
+        refusal("Excessively large number of partitions per request."),
+        "orders: POLICY_VIOLATION: Excessively large number of partitions per request. One \
+         command creates at most 10,000 partitions, and `topic alter` with --partitions adds more."
+    );
+    assert_eq!(refusal("Ask your team."), "orders: POLICY_VIOLATION: Ask your team.");
+}
+
+#[test]
+fn the_partitions_of_many_topics_take_as_many_requests_as_those_of_one() {
+    let names =
+        Vec::from_iter((0..50).map(|number| TopicName(str_bytes(&format!("t{number:02}")))));
+    let partition = MetadataResponsePartition::default().with_leader_id(BrokerId(1));
+    let topics = names.iter().rev().map(|name| {
+        MetadataResponseTopic::default()
+            .with_name(Some(name.clone()))
+            .with_partitions(vec![partition.clone()])
+    });
+    let offsets_from = |first: i64| {
+        let topics = names.iter().zip(first..).map(|(name, offset)| {
+            let part = ListOffsetsPartitionResponse::default().with_offset(offset);
+            ListOffsetsTopicResponse::default().with_name(name.clone()).with_partitions(vec![part])
+        });
+        Response::ListOffsets(ListOffsetsResponse::default().with_topics(topics.collect()))
+    };
+    let metadata = Response::Metadata(MetadataResponse::default().with_topics(topics.collect()));
+    let responses = [metadata, offsets_from(0), offsets_from(100)].into();
+    let mut script = ScriptedTransport { responses, requests: Vec::new(), waits: 0 };
+
+    let described = crate::queries::partitions(None, &mut script).expect("described");
+    assert_eq!((described.len(), script.requests.len()), (50, 3));
+    let partition = &described[7].partitions[0];
+    assert_eq!(
+        (described[7].topic.name.as_str(), partition.log_start_offset, partition.high_watermark),
+        ("t07", Some(7), Some(107))
+    );
 }
 
 #[test]

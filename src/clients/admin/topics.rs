@@ -6,7 +6,7 @@
 //!
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
-use super::current_metadata::fetch_current_metadata;
+use super::current_metadata::{fetch_current_metadata, fetch_current_metadata_of_topics};
 use super::retry::{retry_change, send_read};
 use super::topic_results::{
     AlteredTopic, CreatedTopic, ListedTopic, PartitionDescription, TopicDescription, TopicList,
@@ -31,6 +31,8 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse,
     DeleteTopicsRequest, DescribeTopicPartitionsRequest, MetadataResponse,
 };
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::format::format_thousands;
 use kafkarium_client::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use kafkarium_client::{ClientEnvironment, ClientRequestErrorKind, DestinationBroker, ReadApi};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
@@ -38,7 +40,10 @@ use kafkarium_command::{ConfigResourceArg, NameListArgs, PartitionArg, TopicComm
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
-use kafkarium_protocol::requests::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, OffsetQuery};
+use kafkarium_protocol::requests::{
+    EARLIEST_TIMESTAMP, LATEST_TIMESTAMP, NEW_PARTITIONS_MAX, OffsetQuery,
+    TOO_MANY_PARTITIONS_MESSAGE,
+};
 use std::collections::BTreeMap;
 
 pub(super) fn list<'a>(
@@ -113,6 +118,19 @@ pub(super) fn fetch_current_topic(
     only_topic(name, fetch_current_metadata(name, transport)?.response)
 }
 
+/// The same for several topics, without those that have an error.
+pub(super) fn fetch_current_topics(
+    names: &[String],
+    transport: &mut dyn Transport,
+) -> Result<Vec<MetadataResponseTopic>, AdminError> {
+    let mut topics = fetch_current_metadata_of_topics(Some(names), transport)?.response.topics;
+    topics.retain(|topic| {
+        let error = ErrorCode::from_code(topic.error_code);
+        matches!(error, ErrorCode::None | ErrorCode::LeaderNotAvailable)
+    });
+    Ok(topics)
+}
+
 fn only_topic(name: &str, response: MetadataResponse) -> Result<MetadataResponseTopic, AdminError> {
     let topic =
         response.topics.into_iter().next().ok_or_else(|| {
@@ -170,7 +188,7 @@ pub(super) fn describe(
     let (mut topic, only_partition) = fetch_topic_or_partition(name, transport)?;
     topic.partitions.sort_by_key(|partition| partition.partition_index);
 
-    let (starts, ends) = fetch_offset_ranges(&topic, transport);
+    let offsets = fetch_offset_ranges(&topic, transport);
     let eligible = fetch_eligible_leaders(&topic, transport);
     let settings = match only_partition {
         // Without the right to read settings, the rest is still shown.
@@ -178,6 +196,53 @@ pub(super) fn describe(
         Some(_) => None,
     };
 
+    Ok(TopicDescription {
+        topic: to_listed(&topic),
+        partitions: describe_partitions(&topic, &offsets, &eligible),
+        is_whole_topic: only_partition.is_none(),
+        settings,
+    })
+}
+
+/// Describes all topics with the internal ones last, or the one of this name if it exists. The
+/// number of requests does not depend on that of the topics, because their settings and eligible
+/// leaders are left out.
+pub(super) fn describe_many(
+    only: Option<&str>,
+    transport: &mut dyn Transport,
+) -> Result<Vec<TopicDescription>, AdminError> {
+    let names = only.map(|name| vec![name.to_owned()]);
+    let metadata = fetch_current_metadata_of_topics(names.as_deref(), transport)?.response;
+
+    let mut topics = Vec::new();
+    for mut topic in metadata.topics {
+        topic.partitions.sort_by_key(|partition| partition.partition_index);
+        match ErrorCode::from_code(topic.error_code) {
+            ErrorCode::None | ErrorCode::LeaderNotAvailable => topics.push(topic),
+            // A list of all topics would not have it either.
+            ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::InvalidTopicException
+            | ErrorCode::TopicAuthorizationFailed => {}
+            error => return Err(AdminError::from_code(&topic_name_of(&topic), error, None)),
+        }
+    }
+    topics.sort_by_cached_key(|topic| (topic.is_internal, topic_name_of(topic)));
+
+    let offsets = fetch_offset_ranges_of_topics(&topics, transport);
+    let descriptions = topics.iter().zip(&offsets).map(|(topic, offsets)| TopicDescription {
+        topic: to_listed(topic),
+        partitions: describe_partitions(topic, offsets, &BTreeMap::new()),
+        is_whole_topic: true,
+        settings: None,
+    });
+    Ok(descriptions.collect())
+}
+
+fn describe_partitions(
+    topic: &MetadataResponseTopic,
+    (starts, ends): &(ListedOffsets, ListedOffsets),
+    eligible: &BTreeMap<i32, Vec<WireBrokerId>>,
+) -> Vec<PartitionDescription> {
     let mut partitions = Vec::new();
     for partition in &topic.partitions {
         let number = partition.partition_index;
@@ -191,17 +256,12 @@ pub(super) fn describe(
             offline_replicas: from_wire_broker_ids(&partition.offline_replicas),
             log_start_offset: starts.offsets.get(&number).copied(),
             high_watermark: ends.offsets.get(&number).copied(),
-            is_leader_unready: [&starts, &ends]
+            is_leader_unready: [starts, ends]
                 .iter()
                 .any(|listed| listed.errors.get(&number).is_some_and(|error| error.is_retriable)),
         });
     }
-    Ok(TopicDescription {
-        topic: to_listed(&topic),
-        partitions,
-        is_whole_topic: only_partition.is_none(),
-        settings,
-    })
+    partitions
 }
 
 /// A value for each partition of these topics, without topics that do not exist.
@@ -272,14 +332,23 @@ pub(super) fn fetch_offset_ranges(
     topic: &MetadataResponseTopic,
     transport: &mut dyn Transport,
 ) -> (ListedOffsets, ListedOffsets) {
-    let starts = list_offsets(topic, EARLIEST_TIMESTAMP, transport);
+    fetch_offset_ranges_of_topics(std::slice::from_ref(topic), transport).remove(0)
+}
+
+/// The same for each of several topics, with two requests to each leader.
+fn fetch_offset_ranges_of_topics(
+    topics: &[MetadataResponseTopic],
+    transport: &mut dyn Transport,
+) -> Vec<(ListedOffsets, ListedOffsets)> {
+    let starts = list_offsets_of_topics(topics, EARLIEST_TIMESTAMP, transport);
+
     // A leader that did not report the first offset is not asked again.
-    let mut reachable = topic.clone();
-    reachable
-        .partitions
-        .retain(|partition| starts.offsets.contains_key(&partition.partition_index));
-    let ends = list_offsets(&reachable, LATEST_TIMESTAMP, transport);
-    (starts, ends)
+    let mut reachable = topics.to_vec();
+    for (topic, starts) in reachable.iter_mut().zip(&starts) {
+        topic.partitions.retain(|one| starts.offsets.contains_key(&one.partition_index));
+    }
+    let ends = list_offsets_of_topics(&reachable, LATEST_TIMESTAMP, transport);
+    starts.into_iter().zip(ends).collect()
 }
 
 /// The offset at `timestamp`, which can also be `EARLIEST_TIMESTAMP` or `LATEST_TIMESTAMP`, of
@@ -289,15 +358,27 @@ pub(super) fn list_offsets(
     timestamp: i64,
     transport: &mut dyn Transport,
 ) -> ListedOffsets {
-    let topic_name = topic_name_of(topic);
+    list_offsets_of_topics(std::slice::from_ref(topic), timestamp, transport).remove(0)
+}
+
+/// The same for each of several topics, with one request to each leader.
+pub(super) fn list_offsets_of_topics(
+    topics: &[MetadataResponseTopic],
+    timestamp: i64,
+    transport: &mut dyn Transport,
+) -> Vec<ListedOffsets> {
+    let names = Vec::from_iter(topics.iter().map(topic_name_of));
     let mut queries = LeaderOffsetQueries::default();
-    for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
-        let query = OffsetQuery::new(&topic_name, partition.partition_index, timestamp);
-        queries.add(partition.leader_id.into(), query);
+    for (topic, name) in topics.iter().zip(&names) {
+        for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
+            let query = OffsetQuery::new(name, partition.partition_index, timestamp);
+            queries.add(partition.leader_id.into(), query);
+        }
     }
 
-    let mut found = ListedOffsets::default();
-    for (TopicPartition { partition, .. }, result) in queries.send(transport) {
+    let mut by_topic: BTreeMap<String, ListedOffsets> = BTreeMap::new();
+    for (TopicPartition { topic, partition }, result) in queries.send(transport) {
+        let found = by_topic.entry(topic.clone()).or_default();
         match result {
             Ok(offset) => _ = found.offsets.insert(partition, offset),
             // If a leader does not answer, its offsets are unknown: the rest is still useful. But
@@ -308,7 +389,7 @@ pub(super) fn list_offsets(
                 }
             }
             Err(ListOffsetsError::Partition(code)) => {
-                let name = format!("{topic_name}-{partition}");
+                let name = format!("{topic}-{partition}");
                 let environment = transport.environment();
                 let error = AdminError::of_read(&name, ReadApi::ListOffsets, code, environment);
 
@@ -318,7 +399,7 @@ pub(super) fn list_offsets(
             }
         }
     }
-    found
+    names.iter().map(|name| by_topic.remove(name).unwrap_or_default()).collect()
 }
 
 /// Compares an existing topic with what a `topic create` command asks for: its partitions, replicas
@@ -421,7 +502,7 @@ pub(super) fn create(
             send_change!(transport, DestinationBroker::Any, CreateTopics, request.clone())?;
         let Some(topic) = response.topics.first() else { return Ok(response) };
 
-        match check_change_error(name, topic.error_code, topic.error_message.as_ref()) {
+        match check_creation_error(name, topic.error_code, topic.error_message.as_ref()) {
             Err(error) if was_absent && error.code == Some(ErrorCode::TopicAlreadyExists) => {
                 if may_have_changed && is_as_requested(&wanted, transport)? {
                     return Ok(response);
@@ -501,8 +582,29 @@ fn create_partitions(
         request.with_validate_only(validate_only)
     )?;
     response.results.iter().try_for_each(|topic| {
-        check_change_error(name, topic.error_code, topic.error_message.as_ref())
+        check_creation_error(name, topic.error_code, topic.error_message.as_ref())
     })
+}
+
+/// Checks the response to a request that creates partitions. Kafka's refusal of too many lacks the
+/// limit, so this adds it. Lessons compare the refusal alone.
+fn check_creation_error(
+    name: &str,
+    code: i16,
+    message: Option<&StrBytes>,
+) -> Result<(), AdminError> {
+    let Err(error) = check_change_error(name, code, message) else { return Ok(()) };
+    if message.is_none_or(|message| message.as_str() != TOO_MANY_PARTITIONS_MESSAGE) {
+        return Err(error);
+    }
+
+    let reason = format!(
+        "{} One command creates at most {} partitions, and `topic alter` with --partitions adds \
+         more.",
+        error.reason,
+        format_thousands(NEW_PARTITIONS_MAX as i64)
+    );
+    Err(AdminError { reason, first_failure: Some(error.reason.clone()), ..error })
 }
 
 pub(super) fn alter<'a>(

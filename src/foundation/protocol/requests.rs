@@ -33,6 +33,12 @@ pub const CONSUMER_REPLICA_ID: i32 = -1;
 /// The replica id with which any replica answers, up to its log end offset.
 pub const DEBUGGING_REPLICA_ID: i32 = -2;
 
+/// The partitions that one request may create
+/// (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
+pub const NEW_PARTITIONS_MAX: usize = 10_000;
+/// Kafka's message for more. Its code, POLICY_VIOLATION, also has other causes.
+pub const TOO_MANY_PARTITIONS_MESSAGE: &str = "Excessively large number of partitions per request.";
+
 /// Asks for the coordinator of one key, in the form that has batches of keys (KIP-699). The
 /// first such request also creates the topic of those coordinators.
 pub fn find_coordinator_request(key_type: i8, key: &str) -> FindCoordinatorRequest {

@@ -108,14 +108,12 @@ fn fetch_partition_rows(
     filter: Option<&str>,
 ) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for topic in queries::topics(*transport)?.iter().filter(|topic| is_needed(&topic.name, filter))
-    {
-        let description = queries::topic(&topic.name, *transport)?;
+    for description in queries::partitions(filter, *transport)? {
         unknown_partitions.extend(description.partitions_without_offsets());
 
         for partition in description.partitions {
             rows.push(json!({
-                "topic": topic.name,
+                "topic": description.topic.name,
                 "partition": partition.number,
                 "leader": partition.leader,
                 "leader_epoch": partition.leader_epoch,
@@ -135,10 +133,11 @@ fn fetch_group_rows(
     SystemTableSources { transport, unknown_partitions, .. }: &mut SystemTableSources<'_>,
     filter: Option<&str>,
 ) -> Result<Vec<Value>, String> {
+    let mut listed = queries::groups(*transport)?;
+    listed.retain(|group| is_needed(&group.name, filter));
+
     let mut rows = Vec::new();
-    for listed in queries::groups(*transport)?.iter().filter(|group| is_needed(&group.name, filter))
-    {
-        let group = queries::group(&listed.name, *transport)?;
+    for (listed, group) in listed.iter().zip(queries::group_reports(&listed, *transport)?) {
         unknown_partitions.extend(group.partitions_without_end());
 
         // A group that has committed nothing has one row, without a partition.
@@ -171,17 +170,25 @@ fn fetch_config_rows(
     transport: &mut dyn Transport,
     filter: Option<&str>,
 ) -> Result<Vec<Value>, String> {
-    let brokers = kafkarium_admin::topic_copy::fetch_broker_ids(transport)?.into_iter();
-    let brokers =
-        brokers.map(|id| ("broker", id.to_string(), ConfigResourceArg::Broker(id.into())));
-    let topics = queries::topics(transport)?.into_iter();
-    let topics =
-        topics.map(|topic| ("topic", topic.name.clone(), ConfigResourceArg::Topic(topic.name)));
+    let mut entities = Vec::new();
+    for id in kafkarium_admin::topic_copy::fetch_broker_ids(transport)? {
+        if is_needed(&id.to_string(), filter) {
+            let settings = queries::settings(&ConfigResourceArg::Broker(id.into()), transport)?;
+            entities.push(("broker", id.to_string(), settings));
+        }
+    }
+
+    let topics = queries::topics(transport)?.into_iter().map(|topic| topic.name);
+    let topics = Vec::from_iter(topics.filter(|name| is_needed(name, filter)));
+    let mut of_topics = queries::settings_of_topics(&topics, transport)?;
+    for name in topics {
+        let settings = of_topics.remove(&name).unwrap_or_default();
+        entities.push(("topic", name, settings));
+    }
 
     let mut rows = Vec::new();
-    for (kind, name, entity) in brokers.chain(topics).filter(|(_, name, _)| is_needed(name, filter))
-    {
-        for setting in queries::settings(&entity, transport)? {
+    for (kind, name, settings) in entities {
+        for setting in settings {
             rows.push(json!({
                 "kind": kind,
                 "entity": name,

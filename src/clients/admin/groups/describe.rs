@@ -5,13 +5,15 @@
 //!
 //! Not here: the assignments of groups that are no consumer groups.
 
-use super::super::{AdminError, Transport, check_error, send_request, topics};
+use super::super::{AdminError, Transport, check_error, send_request, topics, with_retries};
 use super::description::{
     CONSUMER, GroupDescription, GroupReport, MemberDescription, PartitionProgress,
 };
 use super::{
-    OffsetsByPartition, fetch_committed, find_coordinator, if_supported, share_groups, to_group_id,
+    ListedGroup, OffsetsByPartition, fetch_committed, find_coordinator, if_supported, lags,
+    share_groups, to_group_id,
 };
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest,
     consumer_group_describe_response as newer, describe_groups_response as classic,
@@ -20,7 +22,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::groups::{
     LagWithoutCommit, NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag,
 };
-use kafkarium_client::DestinationBroker;
+use kafkarium_client::{ClientEnvironment, DestinationBroker};
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -30,6 +32,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How older brokers report a group that does not exist.
 const DEAD: &str = "Dead";
+/// The most topics whose logs are looked up together.
+const TOPICS_PER_REQUEST: usize = 1_000;
 
 /// Describes a group, with the newer protocol if it is not a classic group.
 pub(super) fn describe_group(
@@ -208,7 +212,7 @@ fn describe_from_listing(
     ))
 }
 
-fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
+pub(super) fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
     let is_consumers = found.protocol_type.as_str() == CONSUMER;
     GroupDescription {
         state: found.group_state.to_string(),
@@ -223,7 +227,7 @@ fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
     }
 }
 
-pub(super) fn from_classic_member(
+fn from_classic_member(
     member: classic::DescribedGroupMember,
     is_consumers: bool,
 ) -> MemberDescription {
@@ -245,7 +249,7 @@ pub(super) fn from_classic_member(
     }
 }
 
-fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
+pub(super) fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
     GroupDescription {
         state: found.group_state.to_string(),
         protocol_type: CONSUMER.to_owned(),
@@ -255,7 +259,7 @@ fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
     }
 }
 
-pub(super) fn from_consumer_member(member: newer::Member) -> MemberDescription {
+fn from_consumer_member(member: newer::Member) -> MemberDescription {
     let mut assigned = Vec::new();
     for topic in &member.assignment.topic_partitions {
         assigned.extend(
@@ -278,75 +282,180 @@ pub(crate) fn describe(
     name: &str,
     transport: &mut dyn Transport,
 ) -> Result<GroupReport, AdminError> {
-    let coordinator = find_coordinator(name, transport)?;
-    let group = describe_group(name, coordinator, transport)?;
-
-    let partitions = if group.lacks_details() {
-        Vec::new()
-    } else if group.protocol_type == SHARE_GROUP_TYPE {
-        let offsets = share_groups::fetch_share_offsets(name, coordinator, transport)?;
-        fetch_progress(&group, &offsets.starts, |at, ends| offsets.lag(at, ends), transport)
-    } else {
-        let offsets = fetch_committed(name, coordinator, transport)?;
-        let lag_of = |at: &(String, i32), ends: &OffsetsByPartition| {
-            i64::try_from(lag(*offsets.get(at)?, *ends.get(at)?)).ok()
-        };
-        fetch_progress(&group, &offsets, lag_of, transport)
-    };
-    Ok(GroupReport { name: name.to_owned(), coordinator, group, partitions })
+    let group = CoordinatedGroup::fetch(name, transport)?;
+    Ok(add_progress(vec![group], transport).remove(0))
 }
 
-/// The partitions that have an offset, a member, or records that no member reads. `lag_of` gets a
-/// partition and the ends of all.
-fn fetch_progress(
-    group: &GroupDescription,
-    offsets: &OffsetsByPartition,
-    lag_of: impl Fn(&(String, i32), &OffsetsByPartition) -> Option<i64>,
+/// Describes groups, which share most of their requests. Each is retried on its own.
+pub(crate) fn describe_many(
+    listed: &[ListedGroup],
     transport: &mut dyn Transport,
-) -> Vec<PartitionProgress> {
-    let mut readers: BTreeMap<(String, i32), Vec<String>> =
-        offsets.keys().map(|at| (at.clone(), Vec::new())).collect();
-    for member in &group.members {
-        for at in &member.assigned {
-            readers.entry(at.clone()).or_default().push(member.id.clone());
+) -> Result<Vec<GroupReport>, AdminError> {
+    let mut found = lags::fetch_consumer_groups(listed, transport);
+
+    let mut groups = Vec::new();
+    for ListedGroup { name, coordinator, .. } in listed {
+        let description = found.descriptions.remove(name).filter(|group| group.state != DEAD);
+        groups.push(match description.zip(found.offsets.remove(name)) {
+            Some((description, offsets)) => CoordinatedGroup {
+                name: name.clone(),
+                coordinator: *coordinator,
+                description,
+                offsets: GroupOffsets::Committed(offsets),
+            },
+            None => with_retries(transport, |transport| CoordinatedGroup::fetch(name, transport))?,
+        });
+    }
+    Ok(add_progress(groups, transport))
+}
+
+/// What a coordinator reports about a group.
+struct CoordinatedGroup {
+    name: String,
+    coordinator: BrokerId,
+    description: GroupDescription,
+    offsets: GroupOffsets,
+}
+
+enum GroupOffsets {
+    Committed(OffsetsByPartition),
+    Share(share_groups::ShareOffsets),
+}
+
+impl GroupOffsets {
+    /// The committed offsets, or the start offsets of a share group.
+    fn by_partition(&self) -> &OffsetsByPartition {
+        match self {
+            GroupOffsets::Committed(offsets) => offsets,
+            GroupOffsets::Share(offsets) => &offsets.starts,
         }
     }
 
-    let subscribed = BTreeSet::from_iter(group.members.iter().flat_map(MemberDescription::topics));
-    let committed = BTreeSet::from_iter(offsets.keys().map(|(topic, _)| topic));
-    let mut ends = OffsetsByPartition::new();
-    for &topic in subscribed.union(&committed) {
-        // The end of a deleted topic is unknown: the rest is still useful.
-        let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
-        let latest = topics::list_offsets(&found, LATEST_TIMESTAMP, transport).offsets;
-        ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
-        if !subscribed.contains(topic) || group.protocol_type == SHARE_GROUP_TYPE {
-            continue;
+    fn lag(&self, at: &(String, i32), ends: &OffsetsByPartition) -> Option<i64> {
+        match self {
+            GroupOffsets::Committed(offsets) => {
+                i64::try_from(lag(*offsets.get(at)?, *ends.get(at)?)).ok()
+            }
+            GroupOffsets::Share(offsets) => offsets.lag(at, ends),
         }
+    }
+}
 
-        let all = found.partitions.iter().map(|part| (topic.clone(), part.partition_index));
-        let unassigned: Vec<_> =
-            all.filter(|at| !readers.contains_key(at) && ends.get(at) != Some(&0)).collect();
-        if unassigned.is_empty() {
-            continue;
+/// The ids of the members that read each partition.
+type PartitionReaders = BTreeMap<(String, i32), Vec<String>>;
+
+impl CoordinatedGroup {
+    fn fetch(name: &str, transport: &mut dyn Transport) -> Result<CoordinatedGroup, AdminError> {
+        let coordinator = find_coordinator(name, transport)?;
+        let description = describe_group(name, coordinator, transport)?;
+
+        let offsets = if description.lacks_details() {
+            GroupOffsets::Committed(OffsetsByPartition::new())
+        } else if description.protocol_type == SHARE_GROUP_TYPE {
+            GroupOffsets::Share(share_groups::fetch_share_offsets(name, coordinator, transport)?)
+        } else {
+            GroupOffsets::Committed(fetch_committed(name, coordinator, transport)?)
+        };
+        Ok(CoordinatedGroup { name: name.to_owned(), coordinator, description, offsets })
+    }
+
+    /// The partitions that have an offset or a member.
+    fn readers(&self) -> PartitionReaders {
+        let mut readers: PartitionReaders =
+            self.offsets.by_partition().keys().map(|at| (at.clone(), Vec::new())).collect();
+        for member in &self.description.members {
+            for at in &member.assigned {
+                readers.entry(at.clone()).or_default().push(member.id.clone());
+            }
         }
+        readers
+    }
 
-        let starts = topics::list_offsets(&found, EARLIEST_TIMESTAMP, transport).offsets;
-        for at in unassigned {
-            let records = starts.get(&at.1).zip(ends.get(&at)).map(|(start, end)| *start..*end);
-            if LagWithoutCommit::of(records, || None) == LagWithoutCommit::Unknown {
-                readers.insert(at, Vec::new());
+    fn into_report(self, readers: PartitionReaders, ends: &OffsetsByPartition) -> GroupReport {
+        let CoordinatedGroup { name, coordinator, description, offsets } = self;
+        let partitions = readers.into_iter().map(|(at, member_ids)| PartitionProgress {
+            offset: offsets.by_partition().get(&at).copied(),
+            end: ends.get(&at).copied(),
+            lag: offsets.lag(&at, ends),
+            member_ids,
+            topic: at.0,
+            partition: at.1,
+        });
+        GroupReport { name, coordinator, group: description, partitions: partitions.collect() }
+    }
+}
+
+/// Reports each group with the partitions that have an offset, a member, or records that no member
+/// reads.
+fn add_progress(groups: Vec<CoordinatedGroup>, transport: &mut dyn Transport) -> Vec<GroupReport> {
+    let mut readers = Vec::from_iter(groups.iter().map(CoordinatedGroup::readers));
+
+    // Each topic has the indexes of the groups whose members should read all of its partitions.
+    let mut subscribers: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
+    for (index, group) in groups.iter().enumerate() {
+        for (topic, _) in group.offsets.by_partition().keys() {
+            subscribers.entry(topic.clone()).or_default();
+        }
+        for topic in group.description.members.iter().flat_map(MemberDescription::topics) {
+            let of_topic = subscribers.entry(topic.clone()).or_default();
+            if group.description.protocol_type != SHARE_GROUP_TYPE {
+                of_topic.insert(index);
             }
         }
     }
 
-    let partitions = readers.into_iter().map(|(at, member_ids)| PartitionProgress {
-        topic: at.0.clone(),
-        partition: at.1,
-        offset: offsets.get(&at).copied(),
-        end: ends.get(&at).copied(),
-        lag: lag_of(&at, &ends),
-        member_ids,
-    });
-    partitions.collect()
+    // Lessons have recorded the virtual time that the requests for each topic take.
+    let is_simulated = transport.environment() == ClientEnvironment::Simulated;
+    let chunk_size = if is_simulated { 1 } else { TOPICS_PER_REQUEST };
+    let mut ends = OffsetsByPartition::new();
+    for names in Vec::from_iter(subscribers.keys().cloned()).chunks(chunk_size) {
+        // The end of a deleted topic is unknown: the rest is still useful.
+        let Ok(mut found) = topics::fetch_current_topics(names, transport) else { continue };
+        if found.is_empty() {
+            continue;
+        }
+        ends.extend(fetch_log_offsets(&found, LATEST_TIMESTAMP, transport));
+
+        let mut unassigned = Vec::new();
+        found.retain(|topic| {
+            let name = topics::topic_name_of(topic);
+            let count_before = unassigned.len();
+            for &index in subscribers.get(&name).into_iter().flatten() {
+                let all = topic.partitions.iter().map(|part| (name.clone(), part.partition_index));
+                let unread =
+                    all.filter(|at| !readers[index].contains_key(at) && ends.get(at) != Some(&0));
+                unassigned.extend(unread.map(|at| (index, at)));
+            }
+            unassigned.len() > count_before
+        });
+        if found.is_empty() {
+            continue;
+        }
+
+        let starts = fetch_log_offsets(&found, EARLIEST_TIMESTAMP, transport);
+        for (index, at) in unassigned {
+            let records = starts.get(&at).zip(ends.get(&at)).map(|(start, end)| *start..*end);
+            if LagWithoutCommit::of(records, || None) == LagWithoutCommit::Unknown {
+                readers[index].insert(at, Vec::new());
+            }
+        }
+    }
+
+    let reports = groups.into_iter().zip(readers);
+    reports.map(|(group, readers)| group.into_report(readers, &ends)).collect()
+}
+
+/// The offset at `timestamp` of each partition of these topics whose leader answers.
+fn fetch_log_offsets(
+    found: &[MetadataResponseTopic],
+    timestamp: i64,
+    transport: &mut dyn Transport,
+) -> OffsetsByPartition {
+    let listed = topics::list_offsets_of_topics(found, timestamp, transport);
+
+    let mut offsets = OffsetsByPartition::new();
+    for (name, listed) in found.iter().map(topics::topic_name_of).zip(listed) {
+        offsets.extend(listed.offsets.into_iter().map(|(part, at)| ((name.clone(), part), at)));
+    }
+    offsets
 }

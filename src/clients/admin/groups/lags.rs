@@ -4,7 +4,7 @@
 //! value that cannot be found is unknown, and never 0.
 
 use super::super::{Transport, fetch_metadata, topics};
-use super::description::{CONSUMER, MemberDescription};
+use super::description::{GroupDescription, MemberDescription};
 use super::listed_group::{GroupActivity, ListedGroup, TotalLag};
 use super::{OffsetsByPartition, describe, fetch_committed, share_groups, to_group_id};
 use crate::leader_offsets::LeaderOffsetQueries;
@@ -27,28 +27,28 @@ const CONSUMER_GROUP_TYPE: &str = "consumer";
 
 /// What was found of the groups, by their names.
 #[derive(Default)]
-struct Measurements {
-    members: BTreeMap<String, Vec<MemberDescription>>,
-    offsets: BTreeMap<String, OffsetsByPartition>,
+pub(super) struct Measurements {
+    pub(super) descriptions: BTreeMap<String, GroupDescription>,
+    pub(super) offsets: BTreeMap<String, OffsetsByPartition>,
     lags: BTreeMap<String, TotalLag>,
 }
 
-/// Sets the activity of each group.
-pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport) {
-    let mut found = Measurements::default();
+/// Whether a group is neither a share group nor a Streams group.
+fn is_consumer_group(group: &ListedGroup) -> bool {
+    !NON_CONSUMER_GROUP_TYPES.contains(&group.group_type.to_lowercase().as_str())
+}
 
+/// The descriptions and the committed offsets of the consumer groups among `groups`, as far as
+/// their coordinators return them at the first attempt.
+pub(super) fn fetch_consumer_groups(
+    groups: &[ListedGroup],
+    transport: &mut dyn Transport,
+) -> Measurements {
     // Groups with the same coordinator and protocol share their requests.
     let mut batches: BTreeMap<(BrokerId, bool), Vec<&str>> = BTreeMap::new();
-    for group in groups.iter() {
-        let kind = group.group_type.to_lowercase();
-        if NON_CONSUMER_GROUP_TYPES.contains(&kind.as_str()) {
-            found.describe_alone(group, transport);
-        } else {
-            batches
-                .entry((group.coordinator, kind == CONSUMER_GROUP_TYPE))
-                .or_default()
-                .push(&group.name);
-        }
+    for group in groups.iter().filter(|group| is_consumer_group(group)) {
+        let is_consumer_protocol = group.group_type.eq_ignore_ascii_case(CONSUMER_GROUP_TYPE);
+        batches.entry((group.coordinator, is_consumer_protocol)).or_default().push(&group.name);
     }
 
     let mut requests = Vec::new();
@@ -61,15 +61,28 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
         }
     }
 
+    let mut found = Measurements::default();
     let mut results = transport.send_all(requests, |_| false).into_iter();
     for names in chunks {
         if let Some((_, Ok(response))) = results.next() {
-            found.members.extend(read_members(response));
+            found.descriptions.extend(read_descriptions(response));
         }
         if let Some((coordinator, result)) = results.next() {
             found.offsets.extend(read_offsets(result, names, coordinator, transport));
         }
     }
+    found
+}
+
+/// Sets the activity of each group.
+pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport) {
+    let mut found = Measurements::default();
+    for group in groups.iter().filter(|group| !is_consumer_group(group)) {
+        found.describe_alone(group, transport);
+    }
+    let consumer_groups = fetch_consumer_groups(groups, transport);
+    found.descriptions.extend(consumer_groups.descriptions);
+    found.offsets.extend(consumer_groups.offsets);
 
     let all_topics = fetch_all_topics(transport);
     let uncommitted = found.partitions_without_commit(groups, &all_topics);
@@ -97,7 +110,7 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
 
     for group in groups {
         group.activity = Some(GroupActivity {
-            members: found.members.get(&group.name).map(Vec::len),
+            members: found.descriptions.get(&group.name).map(|found| found.members.len()),
             lag: found.lags.get(&group.name).copied().unwrap_or(TotalLag::UNKNOWN),
         });
     }
@@ -118,7 +131,7 @@ impl Measurements {
         let mut found: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for ListedGroup { name: group, protocol_type, .. } in groups {
             let Some(offsets) = self.offsets.get(group) else { continue };
-            let members = self.members.get(group).into_iter().flatten();
+            let members = self.descriptions.get(group).into_iter().flat_map(|found| &found.members);
             let mut subscribed = BTreeSet::from_iter(members.flat_map(MemberDescription::topics));
 
             // Only members give a group its protocol type. Once they have left, their offsets are
@@ -145,9 +158,10 @@ impl Measurements {
             // The cluster only lists this kind of group.
             _ => return,
         };
-        self.members.insert(name.clone(), description.members);
+        let is_share_group = description.protocol_type == SHARE_GROUP_TYPE;
+        self.descriptions.insert(name.clone(), description);
 
-        if description.protocol_type != SHARE_GROUP_TYPE {
+        if !is_share_group {
             let result =
                 transport.send(DestinationBroker::Broker(*coordinator), offsets_request(&[name]));
             self.offsets.extend(read_offsets(result, &[name], *coordinator, transport));
@@ -172,25 +186,19 @@ fn members_request(names: &[&str], is_consumer_protocol: bool) -> Request {
     }
 }
 
-/// The members in its response, by group. A group with an error is left out.
-fn read_members(response: Response) -> Vec<(String, Vec<MemberDescription>)> {
+/// The groups in its response, each after its name. A group with an error is left out.
+fn read_descriptions(response: Response) -> Vec<(String, GroupDescription)> {
     let mut found = Vec::new();
     if let Response::ConsumerGroupDescribe(response) = response {
         for group in response.groups.into_iter().filter(|group| group.error_code == 0) {
-            let members = group.members.into_iter().map(describe::from_consumer_member);
-            found.push((group.group_id.to_string(), members.collect()));
+            found.push((group.group_id.to_string(), describe::from_consumer_group(group)));
         }
         return found;
     }
 
     let Response::DescribeGroups(response) = response else { return found };
     for group in response.groups.into_iter().filter(|group| group.error_code == 0) {
-        let is_consumers = &*group.protocol_type == CONSUMER;
-        let members = group
-            .members
-            .into_iter()
-            .map(|member| describe::from_classic_member(member, is_consumers));
-        found.push((group.group_id.to_string(), members.collect()));
+        found.push((group.group_id.to_string(), describe::from_classic_group(group)));
     }
     found
 }

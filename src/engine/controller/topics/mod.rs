@@ -33,11 +33,9 @@ use kafkarium_base::mutant::Mutant;
 use kafkarium_base::prng::Prng;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use kafkarium_protocol::requests::{NEW_PARTITIONS_MAX, TOO_MANY_PARTITIONS_MESSAGE};
 use kafkarium_protocol::topic_names::{is_internal, validate_name};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Partitions that one request may create (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
-const MAX_PARTITIONS: usize = 10_000;
 
 /// From these versions on a request beyond its client's quota is refused (KIP-599).
 const STRICT_CREATE_TOPICS_FROM: i16 = 6;
@@ -63,7 +61,7 @@ pub(super) fn create_topics(
     let is_quota_strict = *version >= STRICT_CREATE_TOPICS_FROM;
     let repeated = find_repeated(request.topics.iter().map(|topic| &topic.name));
     let mut used_names = TopicNameCollisionIndex::new(draft);
-    let mut partitions_left = MAX_PARTITIONS;
+    let mut partitions_left = NEW_PARTITIONS_MAX;
 
     let mut reported = BTreeSet::new();
     let mut results = Vec::with_capacity(request.topics.len());
@@ -266,7 +264,7 @@ fn plan_topic<'a>(
 }
 
 fn too_many_partitions_error() -> ApiError {
-    (ErrorCode::PolicyViolation, "Excessively large number of partitions per request.".to_owned())
+    (ErrorCode::PolicyViolation, TOO_MANY_PARTITIONS_MESSAGE.to_owned())
 }
 
 /// The partitions of a topic for which the request has only a count and a replication factor. For
@@ -452,7 +450,7 @@ pub(super) fn create_partitions(
     let ControllerAdminDecisionContext { draft, rng, mutation_budget, version, .. } = context;
     let is_quota_strict = *version >= STRICT_CREATE_PARTITIONS_FROM;
     let repeated = find_repeated(request.topics.iter().map(|topic| &topic.name));
-    let mut partitions_left = MAX_PARTITIONS;
+    let mut partitions_left = NEW_PARTITIONS_MAX;
 
     let mut reported = BTreeSet::new();
     let mut results = Vec::with_capacity(request.topics.len());
