@@ -171,3 +171,18 @@ pub(crate) fn draw_input(
     }
     x + cells
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_field_reads_only_the_text_around_its_cursor() {
+        let text = format!("{}ä|ö{}", "é".repeat(1_000), "x".repeat(1_000));
+        let input = Input::new(text.clone()).with_cursor(1_001);
+        let (around, cursor) = text_around_cursor(&input, 1);
+        assert_eq!((around, cursor), ("éééééééä|öxxxxxx", 8));
+        assert_eq!(text_around_cursor(&Input::new(text), 1), ("xxxxxxxx", 8));
+        assert_eq!(text_around_cursor(&Input::new("ab".into()).with_cursor(1), 1), ("ab", 1));
+    }
+}
