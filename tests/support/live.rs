@@ -196,7 +196,7 @@ pub fn run_faults_under_load(durability: Durability, steps: &[&str]) {
 
 pub fn reply_data(cluster: &LiveCluster, line: &str) -> Value {
     match execute(cluster, line) {
-        Reply::Done { data, .. } => data,
+        Reply::Done { data, .. } => data.into_value(),
         Reply::Failed { reason, .. } => panic!("`{line}`: {reason}"),
     }
 }

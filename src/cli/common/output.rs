@@ -50,9 +50,13 @@ pub(crate) fn print_text(text: &str) -> Result<(), CliError> {
     if text.is_empty() {
         return Ok(());
     }
+    print_line(text.strip_suffix('\n').unwrap_or(text).to_owned())
+}
+
+fn print_line(mut line: String) -> Result<(), CliError> {
     let mut out = escape::sanitized_stdout();
     // One write, so that the lines of several threads do not mix.
-    let line = format!("{}\n", text.strip_suffix('\n').unwrap_or(text));
+    line.push('\n');
     match out.write_all(line.as_bytes()).and_then(|()| out.flush()) {
         Err(error)
             if error.kind() == io::ErrorKind::BrokenPipe
@@ -66,7 +70,7 @@ pub(crate) fn print_text(text: &str) -> Result<(), CliError> {
 
 /// Writes one line of JSON.
 pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
-    print_text(&serde_json::to_string(value).expect("plain data is always JSON"))
+    print_line(serde_json::to_string(value).expect("plain data is always JSON"))
 }
 
 /// Prints a message to standard error, in place of the progress line.

@@ -300,7 +300,7 @@ fn print_outcome(driver: &ConsumeDriver<RecordPrinter>, consume: &ConsumeOptions
     }
     // The records are printed already.
     if let Reply::Failed { reason, exit_code, error_code, .. } =
-        job.to_reply(&[], driver.last_error())
+        job.to_reply(Vec::new(), driver.last_error())
     {
         let status =
             if job.sink.has_failed { ExitStatus::Io } else { ExitStatus::from_code(exit_code) };

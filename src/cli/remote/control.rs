@@ -3,6 +3,7 @@
 //! Not here: the protocol of the socket (`cluster::control_socket`).
 
 use super::own_clusters::{self, OwnCluster};
+use crate::cli::common::output::OutputFormat;
 use crate::cli::common::progress::with_wait_notice;
 use crate::cli::common::signals::InterruptNotice;
 use crate::cli::exit::{CliError, ExitStatus};
@@ -16,8 +17,12 @@ use std::time::Duration;
 /// The timeout of the query that explains what a slow command waits for.
 const REASON_TIMEOUT: Duration = Duration::from_millis(700);
 
-/// Sends a command, and waits for its reply.
-pub(super) fn send(host: &OwnCluster, command: &Command) -> Result<CommandReplyJson, CliError> {
+/// Sends a command, and waits for its reply. That has `data` only if the `format` is JSON.
+pub(super) fn send(
+    host: &OwnCluster,
+    command: &Command,
+    format: OutputFormat,
+) -> Result<CommandReplyJson, CliError> {
     let mut client = connect(&host.socket)?;
     if command.deletes_data() {
         own_clusters::print_cluster(&host.describe());
@@ -35,7 +40,13 @@ pub(super) fn send(host: &OwnCluster, command: &Command) -> Result<CommandReplyJ
     }
     let reply = match command {
         Command::Console(ConsoleCommand::Keep { file }) => save_recording(&mut client, &line, file),
-        _ => with_wait_notice(|| describe_wait(command, &host.socket), || client.execute(&line)),
+        _ => with_wait_notice(
+            || describe_wait(command, &host.socket),
+            || match format {
+                OutputFormat::Text => client.execute_for_text(&line),
+                OutputFormat::Json => client.execute(&line),
+            },
+        ),
     };
     reply.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))
 }

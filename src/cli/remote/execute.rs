@@ -41,7 +41,7 @@ impl ConnectionArgs {
         match (self.route(command, printer.entrance)?, command.route()) {
             (Some(host), _) => {
                 let source = NameSource::Host(host.socket.clone());
-                let reply = control::send(&host, command)?;
+                let reply = control::send(&host, command, printer.format)?;
                 printer.print(reply).map_err(|failure| name_hints::explain(failure, &names, source))
             }
             (None, CommandRoute::Requests) => self.send_requests(command, printer),

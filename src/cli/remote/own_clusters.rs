@@ -236,7 +236,7 @@ impl BrokerPorts {
 /// The data of a command's reply, if the command succeeds.
 pub(crate) fn query(socket: &Path, line: &str) -> Option<Value> {
     let reply = ControlSocketClient::connect(socket).ok()?.execute(line).ok()?;
-    reply.ok.then_some(reply.data)
+    reply.ok.then(|| reply.data.into_value())
 }
 
 /// The reply to a command, if it comes in time.

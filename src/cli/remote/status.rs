@@ -59,7 +59,8 @@ impl StatusConnectionArgs {
                 "--budget and --within have no effect here, because the control socket answers.",
             );
         }
-        let mut reply = control::send(&host, &command)?;
+        // The exit code needs the health in `data`.
+        let mut reply = control::send(&host, &command, OutputFormat::Json)?;
         if reply.ok && printer.entrance.defaults().fails_if_degraded {
             match ClusterHealth::deserialize(&reply.data["health"]) {
                 Ok(health) => reply.exit_code = exit_code_of(health),

@@ -171,7 +171,7 @@ impl WorkloadLauncher for &WorkloadTasks {
         };
 
         audit_printed_records(&mut lock_ignoring_poison(&self.shared.ledger), consume, &records);
-        driver.client.to_reply(&records, driver.last_error())
+        driver.client.to_reply(records, driver.last_error())
     }
 
     fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine) {

@@ -16,14 +16,14 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use kafkarium_command::{CommandReplyJson, Reply, execute_line};
+use kafkarium_command::{CommandReplyJson, Reply, ReplyData, execute_line};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::cluster_api::{Caller, ClusterApi};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, Permissions};
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -35,6 +35,8 @@ use std::time::Duration;
 
 /// The longest request, bytes: far beyond any command.
 const MAX_REQUEST_BYTES: u64 = 1 << 20;
+/// A long response is written in pieces of this size, so that it is never whole in memory.
+const WRITE_BUFFER_BYTES: usize = 64 << 10;
 /// Connections served at once; further ones are closed.
 const MAX_CONNECTIONS: usize = 64;
 /// After running out of files: long enough for some to be closed.
@@ -53,14 +55,24 @@ pub struct ControlSocketRequest {
     /// Returns the recent events, as a list in `data`, instead of executing a line.
     #[serde(default)]
     pub facts: bool,
+    /// Leaves out `data`, which a client that prints the text does not need.
+    #[serde(default)]
+    pub text_only: bool,
 }
 
 /// A response: the reply that `ctl` prints, and the error code by which a shell explains it.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 struct ControlSocketResponse {
     #[serde(flatten)]
     reply: CommandReplyJson,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error_code: Option<i16>,
+}
+
+/// What a response has besides the reply. It is parsed on its own, because serde would build a tree
+/// of a flattened reply.
+#[derive(Deserialize)]
+struct ResponseErrorCode {
     error_code: Option<i16>,
 }
 
@@ -269,13 +281,18 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
 
         let is_complete = line.last() == Some(&b'\n');
         let reply = match serde_json::from_slice::<ControlSocketRequest>(&line) {
-            Ok(request) => handle_request(&request, api, &caller),
+            Ok(request) => {
+                let mut reply = CommandReplyJson::from(handle_request(&request, api, &caller));
+                if request.text_only {
+                    reply.data = ReplyData::default();
+                }
+                reply
+            }
             Err(error) => {
-                Reply::failed_with_exit_code(Reply::USAGE, format!("no request: {error}"))
+                Reply::failed_with_exit_code(Reply::USAGE, format!("no request: {error}")).into()
             }
         };
 
-        let reply = CommandReplyJson::from(reply);
         let error_code = reply.error_code.map(ErrorCode::code);
         write_line(&stream, &ControlSocketResponse { reply, error_code })?;
         if !is_complete {
@@ -291,10 +308,11 @@ fn has_hung_up(mut stream: &UnixStream) -> bool {
     stream.write(&[]).is_err_and(|error| error.kind() != io::ErrorKind::Interrupted)
 }
 
-fn write_line(mut stream: &UnixStream, value: &impl Serialize) -> io::Result<()> {
-    let mut line = serde_json::to_vec(value)?;
-    line.push(b'\n');
-    stream.write_all(&line)
+fn write_line(stream: &UnixStream, value: &impl Serialize) -> io::Result<()> {
+    let mut line = BufWriter::with_capacity(WRITE_BUFFER_BYTES, stream);
+    serde_json::to_writer(&mut line, value)?;
+    line.write_all(b"\n")?;
+    line.flush()
 }
 
 /// A connection to a running kafkarium.
@@ -319,12 +337,21 @@ impl ControlSocketClient {
         })
     }
 
+    /// The same for a caller that needs only the text: the `data` of the response is `null`.
+    pub fn execute_for_text(&mut self, line: &str) -> io::Result<CommandReplyJson> {
+        self.send(&ControlSocketRequest {
+            line: line.to_owned(),
+            text_only: true,
+            ..ControlSocketRequest::default()
+        })
+    }
+
     /// Requests the recording that a line names. `Err`: the error response.
     pub fn fetch_recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, CommandReplyJson>> {
         let response = self.send(&ControlSocketRequest {
             line: line.to_owned(),
             recording: true,
-            facts: false,
+            ..ControlSocketRequest::default()
         })?;
 
         match response.data.as_str() {
@@ -339,7 +366,7 @@ impl ControlSocketClient {
     pub fn fetch_events(&mut self) -> io::Result<Result<Vec<Value>, String>> {
         let response =
             self.send(&ControlSocketRequest { facts: true, ..ControlSocketRequest::default() })?;
-        match response.data {
+        match response.data.into_value() {
             Value::Array(events) if response.ok => Ok(Ok(events)),
             // An older version takes the request for an empty line.
             _ if response.exit_code == Reply::USAGE => {
@@ -359,8 +386,12 @@ impl ControlSocketClient {
             ));
         }
 
-        let ControlSocketResponse { reply, error_code } = serde_json::from_str(&response)?;
-        Ok(CommandReplyJson { error_code: error_code.map(ErrorCode::from_code), ..reply })
+        let mut reply: CommandReplyJson = serde_json::from_str(&response)?;
+        if !reply.ok {
+            let ResponseErrorCode { error_code } = serde_json::from_str(&response)?;
+            reply.error_code = error_code.map(ErrorCode::from_code);
+        }
+        Ok(reply)
     }
 }
 
@@ -415,9 +446,11 @@ mod tests {
         let done = client.execute("kill leader of orders-0").expect("answered");
         assert!(done.ok && done.exit_code == 0);
         assert_eq!(
-            (done.text.as_str(), done.data),
+            (done.text.as_str(), done.data.into_value()),
             ("kill leader of orders-0", json!({"line": "kill leader of orders-0"}))
         );
+        let done = client.execute_for_text("heal").expect("answered");
+        assert_eq!((done.text.as_str(), done.data.is_null()), ("heal", true));
         for (line, exit_code, text) in [
             ("kill 9", Reply::FAILED, "there is no broker 9"),
             ("kil 9", Reply::USAGE, "no such command `kil`: did you mean `kill`?"),

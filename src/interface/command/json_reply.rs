@@ -2,10 +2,9 @@
 //!
 //! Not here: the transport of lines and replies (`control_socket`, `http`).
 
-use super::{Command, CommandParseError, Reply, advice_for_error, parse_line};
+use super::{Command, CommandParseError, Reply, ReplyData, advice_for_error, parse_line};
 use kafkarium_protocol::error::ErrorCode;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use utoipa::ToSchema;
 
 /// The reply to a command as other programs receive it.
@@ -17,7 +16,8 @@ pub struct CommandReplyJson {
     /// For people: the output, or the reason it failed.
     pub text: String,
     /// The result as JSON; `null` if there is none.
-    pub data: Value,
+    #[schema(value_type = Value)]
+    pub data: ReplyData,
     /// The exit code of a process that runs the command.
     pub exit_code: u8,
     /// The records that a failed `consume` has read, for people. `data` has them too.

@@ -57,6 +57,7 @@ pub mod racks;
 pub mod record_filter;
 mod records;
 mod reply;
+mod reply_data;
 pub mod retention;
 #[cfg(test)]
 mod round_trip_tests;
@@ -107,6 +108,7 @@ pub use records::{
     RecordsVerb, decode_byte_escapes,
 };
 pub use reply::{ConsoleCommandOutcome, PartialResult, Reply};
+pub use reply_data::ReplyData;
 pub use security::{CertCommand, UserLoginFaultCommand};
 pub use selector_resolution::{CoordinatorLookup, choose_coordinator, resolve_selector};
 pub use subcommands::{

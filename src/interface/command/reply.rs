@@ -6,6 +6,7 @@
 //! Not here: the execution of commands.
 
 use crate::predicate::PredicateResult;
+use crate::{DisplayRecord, ReplyData};
 use kafkarium_protocol::error::ErrorCode;
 use serde_json::{Value, json};
 
@@ -40,7 +41,7 @@ pub struct PartialResult {
     /// The output for people, such as the records that were read. May be empty.
     pub text: String,
     /// The same for programs.
-    pub data: Value,
+    pub data: ReplyData,
     /// The reason of the failure without how far the command got, which differs between runs.
     pub cause: String,
     /// The partitions that it could not finish, as far as they are known.
@@ -54,7 +55,7 @@ pub enum Reply {
         /// For people: a sentence, or lines of output. No newline at the end. May be empty.
         text: String,
         /// The same for programs; `null` if there is no data.
-        data: Value,
+        data: ReplyData,
         /// Where the command may not have done what its user meant. A shell prints them to standard
         /// error, and lessons do not compare them.
         warnings: Vec<String>,
@@ -92,7 +93,18 @@ impl Reply {
 
     /// A successful reply with a text and the same content as JSON.
     pub fn success_with_data(text: impl Into<String>, data: Value) -> Reply {
-        Reply::Done { text: text.into(), data, warnings: Vec::new(), compared_text: None }
+        Reply::Done {
+            text: text.into(),
+            data: data.into(),
+            warnings: Vec::new(),
+            compared_text: None,
+        }
+    }
+
+    /// A successful reply with the records that were read, and a text that has them too.
+    pub fn success_with_records(text: String, records: Vec<DisplayRecord>) -> Reply {
+        let data = ReplyData::from_records(records);
+        Reply::Done { text, data, warnings: Vec::new(), compared_text: None }
     }
 
     /// Shows a more detailed text for a successful reply. Lessons keep comparing the present one.
@@ -131,6 +143,7 @@ impl Reply {
         if let Reply::Failed { reason, partial, .. } = &mut self {
             let cause = partial.take().map_or_else(|| reason.clone(), |partial| partial.cause);
             let missing_partitions = Vec::new();
+            let data = data.into();
             *partial = Some(Box::new(PartialResult { text, data, cause, missing_partitions }));
             if !sentence.is_empty() {
                 *reason = format!("{sentence}: {reason}");

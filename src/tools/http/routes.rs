@@ -61,7 +61,7 @@ async fn get_status(State(service): SharedApiState) -> HandlerResult<Json<Value>
 
 fn reply_to_json(reply: Reply) -> HandlerResult<Json<Value>> {
     match reply {
-        Reply::Done { data, .. } => Ok(Json(data)),
+        Reply::Done { data, .. } => Ok(Json(data.into_value())),
         Reply::Failed { reason, .. } => Err(HttpError(StatusCode::SERVICE_UNAVAILABLE, reason)),
     }
 }

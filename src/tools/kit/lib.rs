@@ -714,7 +714,7 @@ fn reply_to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
             for warning in warnings {
                 eprintln!("kafkarium: warning: {warning}");
             }
-            Ok(Answer { text, data })
+            Ok(Answer { text, data: data.into_value() })
         }
         Reply::Failed { reason, exit_code: Reply::TIMED_OUT, .. } => {
             Err(Error::TimedOut { line: line.to_owned(), reason })

@@ -40,6 +40,34 @@ fn a_subscription_outlives_its_members_until_something_is_deleted() {
 }
 
 #[test]
+fn every_fault_of_a_long_list_is_counted_at_once() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    for count in 1..=40 {
+        execute_ok(&cluster, &format!("fail Produce NOT_ENOUGH_REPLICAS --client app-{count}"));
+        execute_ok(&cluster, &format!("expect faults = {count}"));
+    }
+    execute_ok(&cluster, "undo");
+    execute_ok(&cluster, "expect faults = 39");
+}
+
+#[test]
+fn a_group_with_several_topics_has_the_lag_of_each() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Memory);
+    for (topic, count) in [("a", 3), ("b", 5), ("c", 7)] {
+        execute_ok(&cluster, &format!("topic create {topic} --partitions 1"));
+        execute_ok(&cluster, &format!("produce {topic} --count {count}"));
+        execute_ok(&cluster, &format!("group reset billing {topic} --to earliest --execute"));
+    }
+
+    let group = reply_data(&cluster, "group describe billing");
+    let partitions = group["partitions"].as_array().expect("a list").iter();
+    let lags = Vec::from_iter(partitions.map(|one| (one["topic"].as_str(), one["lag"].as_i64())));
+    assert_eq!(lags, [(Some("a"), Some(3)), (Some("b"), Some(5)), (Some("c"), Some(7))]);
+}
+
+#[test]
 fn text_names_internal_partitions_and_lessons_compare_it_without_them() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
@@ -50,7 +78,7 @@ fn text_names_internal_partitions_and_lessons_compare_it_without_them() {
             panic!("{line} has failed")
         };
         assert_contains(&text, note);
-        assert!(!format!("{}{data}", compared_text.expect("it differs")).contains("internal"));
+        assert!(!format!("{}{}", compared_text.expect("it differs"), *data).contains("internal"));
     };
 
     check("broker list", " internal)");

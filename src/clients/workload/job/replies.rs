@@ -9,10 +9,11 @@ use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::producer::DeliveryError;
 use kafkarium_command::limits::REPLY_BYTES;
 use kafkarium_command::values::format_duration_arg;
-use kafkarium_command::{DisplayRecord, PartialResult, Reply};
+use kafkarium_command::{DisplayRecord, PartialResult, Reply, ReplyData};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::{PartitionName, RecordPosition};
 use serde_json::{Value, json};
+use std::fmt::Write;
 
 /// The most partitions that a sentence names.
 const NAMED_PARTITIONS_MAX: usize = 10;
@@ -157,7 +158,7 @@ impl<S: RecordSource> ProduceJob<S> {
         let reason = format!("{cause}; wrote {written}{}", format_unfinished(topic, partitions));
         let partial = PartialResult {
             text: String::new(),
-            data: progress.to_json(topic),
+            data: progress.to_json(topic).into(),
             cause,
             missing_partitions: partitions.to_vec(),
         };
@@ -168,20 +169,16 @@ impl<S: RecordSource> ProduceJob<S> {
 impl<K: RecordSink> ConsumeJob<K> {
     /// The reply of the command, with the `records` that its sink has kept. `last_error` is that
     /// of the driver's connections.
-    pub fn to_reply(&self, records: &[DisplayRecord], last_error: Option<&str>) -> Reply {
+    pub fn to_reply(&self, records: Vec<DisplayRecord>, last_error: Option<&str>) -> Reply {
         let topic = self.topic();
         let (partitions, failure) = match self.outcome() {
             Some(JobOutcome::Complete | JobOutcome::AtLimit) => {
                 let text = if records.is_empty() {
                     "no records".to_owned()
                 } else {
-                    format_records(topic, records)
+                    format_records(topic, &records)
                 };
-                return Reply::success_with_data(
-                    text,
-                    records.iter().map(record_to_json).collect(),
-                )
-                .with_warnings(self.warnings());
+                return Reply::success_with_records(text, records).with_warnings(self.warnings());
             }
             Some(JobOutcome::Incomplete { partitions, cause }) => (partitions.as_slice(), cause),
             None => (&[][..], &JobFailure::Interrupted),
@@ -222,8 +219,8 @@ impl<K: RecordSink> ConsumeJob<K> {
             _ => cause,
         };
         let partial = PartialResult {
-            text: format_records(topic, records),
-            data: records.iter().map(record_to_json).collect(),
+            text: format_records(topic, &records),
+            data: ReplyData::from_records(records),
             cause,
             missing_partitions: partitions.to_vec(),
         };
@@ -233,22 +230,16 @@ impl<K: RecordSink> ConsumeJob<K> {
 
 /// A line for each record.
 fn format_records(topic: &str, records: &[DisplayRecord]) -> String {
-    let line = |record: &DisplayRecord| {
-        let key = record.key.as_ref().map(|key| format!("{key}  ")).unwrap_or_default();
-        let value = record.value.as_deref().unwrap_or("(tombstone)");
-        format!("{topic}-{}@{} {key}{value}", record.partition, record.offset)
-    };
-    records.iter().map(line).collect::<Vec<_>>().join("\n")
-}
-
-fn record_to_json(record: &DisplayRecord) -> Value {
-    let headers = record.headers.iter().map(|(name, value)| json!({"key": name, "value": value}));
-    json!({
-        "partition": record.partition,
-        "offset": record.offset,
-        "timestamp": record.timestamp_ms,
-        "key": record.key,
-        "value": record.value,
-        "headers": Value::from_iter(headers),
-    })
+    let mut text = String::new();
+    for record in records {
+        if !text.is_empty() {
+            text.push('\n');
+        }
+        write!(text, "{topic}-{}@{} ", record.partition, record.offset).expect("a string grows");
+        if let Some(key) = &record.key {
+            text.extend([key, "  "]);
+        }
+        text.push_str(record.value.as_deref().unwrap_or("(tombstone)"));
+    }
+    text
 }

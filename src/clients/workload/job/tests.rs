@@ -349,7 +349,7 @@ fn a_quota_and_a_blocked_sink_are_no_stall() {
     broker.now_ms += 100_000;
     broker.leaders = vec![1];
     assert_eq!(broker.read(&mut job, 200), Some(JobOutcome::Complete));
-    assert_eq!(text_of(job.to_reply(&job.sink.records, None)), "orders-0@2 (tombstone)");
+    assert_eq!(text_of(job.to_reply(job.sink.records.clone(), None)), "orders-0@2 (tombstone)");
 }
 
 #[test]
@@ -360,7 +360,7 @@ fn only_a_read_that_follows_may_be_interrupted() {
         let mut job = consume(options, Entrance::Shell);
         assert_eq!(broker.read(&mut job, until_s), None);
         job.interrupt(broker.now());
-        assert_eq!(job.to_reply(&[], None).is_success(), is_success, "{options}");
+        assert_eq!(job.to_reply(Vec::new(), None).is_success(), is_success, "{options}");
     }
 }
 
@@ -448,7 +448,7 @@ fn a_gap_fails_a_read_after_the_rest_unless_it_follows_or_has_a_group() {
         broker.read(&mut job, 60);
 
         assert_eq!(job.selected_count(), 2, "{options}");
-        match job.to_reply(&[], None) {
+        match job.to_reply(Vec::new(), None) {
             Reply::Done { warnings, .. } if !fails => assert_eq!(warnings, [gap]),
             Reply::Failed { reason, partial, .. } if fails => {
                 assert_eq!(reason, format!("{gap}; read 2 records"));
@@ -487,7 +487,8 @@ fn an_end_that_an_unclean_election_has_removed_is_a_gap() {
     broker.listed_end = 3;
     broker.read(&mut job, 10);
     assert!(
-        text_of(job.to_reply(&[], None)).starts_with("offsets 3 to 4 of orders-0 were deleted")
+        text_of(job.to_reply(Vec::new(), None))
+            .starts_with("offsets 3 to 4 of orders-0 were deleted")
     );
 }
 

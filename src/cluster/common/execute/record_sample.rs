@@ -389,7 +389,9 @@ mod tests {
         options: ShowPipelineRecordsArgs,
     ) -> Result<PipelineRecordSample, String> {
         match execute_sample(observed, one, &options, &mut records) {
-            Ok(Reply::Done { data, .. }) => Ok(serde_json::from_value(data).expect("a tap")),
+            Ok(Reply::Done { data, .. }) => {
+                Ok(serde_json::from_value(data.into_value()).expect("a tap"))
+            }
             other => Err(format!("{other:?}")),
         }
     }

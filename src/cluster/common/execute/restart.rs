@@ -57,7 +57,7 @@ pub(super) fn execute_restart(
     let reason = describe_failure(&out_of_sync, waiting);
     let partial = PartialResult {
         text: String::new(),
-        data,
+        data: data.into(),
         cause: reason.clone(),
         missing_partitions: Vec::new(),
     };

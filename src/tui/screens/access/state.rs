@@ -88,9 +88,9 @@ impl AccessScreen {
     pub(super) fn on_response(&mut self, pane: AccessPane, reply: Reply) {
         let response = match reply {
             Reply::Done { data, .. } => match pane {
-                AccessPane::Acls => parse_rows(data, build_acl_row),
-                AccessPane::Users => parse_rows(data, build_user_row),
-                AccessPane::Quotas => parse_rows(data, build_quota_row),
+                AccessPane::Acls => parse_rows(data.into_value(), build_acl_row),
+                AccessPane::Users => parse_rows(data.into_value(), build_user_row),
+                AccessPane::Quotas => parse_rows(data.into_value(), build_quota_row),
             },
             Reply::Failed { reason, .. } => Err(reason),
         };

@@ -96,9 +96,8 @@ pub(crate) fn on_description(model: &mut Model, line: &str, reply: Reply) -> Vec
     };
 
     let mut description = match reply {
-        Reply::Done { data, .. } => {
-            serde_json::from_value::<BrokerDescription>(data).map_err(|error| error.to_string())
-        }
+        Reply::Done { data, .. } => serde_json::from_value::<BrokerDescription>(data.into_value())
+            .map_err(|error| error.to_string()),
         Reply::Failed { reason, .. } => Err(reason),
     };
     if let Ok(description) = &mut description {

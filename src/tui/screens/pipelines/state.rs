@@ -84,7 +84,7 @@ impl PipelineSamplePaneState {
         request.has_response = true;
         let result = match reply {
             Reply::Done { data, .. } => {
-                serde_json::from_value(data).map_err(|error| error.to_string())
+                serde_json::from_value(data.into_value()).map_err(|error| error.to_string())
             }
             Reply::Failed { reason, .. } => Err(reason),
         };

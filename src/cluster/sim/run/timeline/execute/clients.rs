@@ -221,12 +221,12 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let role = SimClientRole::Command(SimWorkloadClient::Reader(Box::new(job)));
         let id = add_client_with_first_broker(world, role, current_broker);
         confirm_ends_after_election(self.0, id, &consume.topic);
-        let Some(SimWorkloadClient::Reader(job)) = run_until_client_done(self.0, id) else {
+        let Some(SimWorkloadClient::Reader(mut job)) = run_until_client_done(self.0, id) else {
             return Reply::failed("the reader ended without a result");
         };
 
-        let records = &job.sink.records;
-        audit_printed_records(&mut self.0.run_mut().world.command_ledger, consume, records);
+        let records = std::mem::take(&mut job.sink.records);
+        audit_printed_records(&mut self.0.run_mut().world.command_ledger, consume, &records);
         job.to_reply(records, None)
     }
 

@@ -145,7 +145,7 @@ fn faults_of(line: &str) -> Vec<Fault> {
 fn read_state(cluster: &mut SimTimeline) -> ClusterState {
     run_script_in(cluster, "pass 200ms");
     let mut read = |line: &str| match cluster.execute(command_of(line)) {
-        Reply::Done { data, .. } => data,
+        Reply::Done { data, .. } => data.into_value(),
         Reply::Failed { .. } => Value::Null,
     };
 
@@ -242,11 +242,12 @@ fn find_mistake(
         {
             return Some(reason.clone());
         }
-        (
-            Reply::Done { data: Value::Array(rows), .. },
-            Reply::Done { data: Value::Array(all), .. },
-        ) if rows.len() != all.len() => {
-            return Some(format!("{} rows, not {}", rows.len(), all.len()));
+        (Reply::Done { data, .. }, Reply::Done { data: expected, .. }) => {
+            if let (Some(rows), Some(all)) = (data.as_array(), expected.as_array())
+                && rows.len() != all.len()
+            {
+                return Some(format!("{} rows, not {}", rows.len(), all.len()));
+            }
         }
         _ => {}
     }

@@ -32,7 +32,7 @@ pub(super) fn run_script(counts: NodeCounts, timing: Timing, lines: &str) -> Sim
 
 fn reply_data(timeline: &mut SimTimeline, line: &str) -> Value {
     match timeline.execute(parse_line(line).expect("a command")) {
-        Reply::Done { data, .. } => data,
+        Reply::Done { data, .. } => data.into_value(),
         failed => panic!("{line}: {failed:?}"),
     }
 }
