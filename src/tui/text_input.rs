@@ -2,7 +2,7 @@
 //! their drawing.
 
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use crate::pen::Pen;
+use crate::pen::{Pen, grapheme_width, graphemes};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use ratatui::layout::Rect;
 use tui_input::{Input, InputRequest};
@@ -152,14 +152,15 @@ pub(crate) fn draw_input(
     }
     let inner = cells.saturating_sub(1);
     let scroll = input.visual_scroll(usize::from(inner));
-    let mut shown = input.value().chars();
+    let mut shown = input.value();
     let mut skipped = 0;
     while skipped < scroll
-        && let Some(character) = shown.next()
+        && let Some(grapheme) = graphemes(shown).next()
     {
-        skipped += unicode_width::UnicodeWidthChar::width(character).unwrap_or(0);
+        skipped += grapheme_width(grapheme);
+        shown = &shown[grapheme.len()..];
     }
-    pen.draw_clipped(x, y, inner, shown.as_str(), theme.bold(ColorRole::Text));
+    pen.draw_clipped(x, y, inner, shown, theme.bold(ColorRole::Text));
 
     if focused {
         let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll)

@@ -5,6 +5,7 @@ use crate::support::console::{assert_shows, dark};
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::input::KeyCode;
+use kafkarium_tui::msg::Msg;
 
 fn empty_console() -> SimulatedConsole {
     let stage = InteractiveSim::new(SimRun::interactive(11, 3), 11);
@@ -30,6 +31,17 @@ fn a_line_in_another_form_shows_the_command_that_runs() {
 
     console.type_line(":create topic returns");
     console.execute("topic describe returns");
+}
+
+#[test]
+fn a_long_line_with_emoji_shows_the_text_before_the_cursor() {
+    let mut console = empty_console();
+    console.keys(":");
+    // One has more cells than its characters together, and the other has fewer.
+    for emoji in ["⚠\u{fe0f}", "👨\u{200d}👩\u{200d}👧"] {
+        console.send(Msg::Paste(format!("{} {} end", emoji.repeat(100), "x".repeat(100))));
+        assert_shows(&console.text(), &[&format!("{} end", "x".repeat(100))]);
+    }
 }
 
 #[test]
