@@ -5,7 +5,7 @@
 //! documentation ([`command_docs`]): `?`, `--help`, the manual pages and the console's `:` prompt
 //! print the same texts.
 //!
-//! `habits.rs` translates the forms of other tools. `placement/` plans moves of replicas, and
+//! `habits/` translates the forms of other tools. `placement/` plans moves of replicas, and
 //! `record_filter/` parses and applies conditions on records. `time.rs` parses every time that
 //! people type, `positions.rs` distinguishes offsets from timestamps, and `limits.rs` has the
 //! largest value of each quantity. `pasted_text.rs` names the characters of editors in a line that
