@@ -217,7 +217,7 @@ mod tests {
     #[test]
     #[ignore = "slow"]
     fn a_large_cluster_keeps_fewer_checkpoints_and_goes_back_to_any_moment() {
-        let mut timeline = SimTimeline::new(SimRun::interactive(3, 1));
+        let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
         timeline.run_to_time(Instant::from_millis(30_500));
         let early = state(&timeline);
         timeline.run_to_time(Instant::from_millis(40_000));
