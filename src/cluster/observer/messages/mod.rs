@@ -1,10 +1,10 @@
 //! A ring buffer of messages, with their sender and their fate. Both hosts record into one.
 //!
-//! Invariants: there are at most [`CAPTURED_MESSAGES_MAX`] messages, and `CAPACITY_OF_CLIENTS`
-//! older requests of clients, which heartbeats and fetches would otherwise displace within a
-//! second. Recording does not inspect a message, so it costs a few hundred nanoseconds. Size,
-//! description and errors are computed when a message is shown, once. Recording never changes the
-//! behaviour of the cluster.
+//! Invariants: there are at most [`CAPTURED_MESSAGES_MAX`] messages, and `OLDER_MESSAGES_MAX` older
+//! ones of clients of each `OlderMessageKind`, which heartbeats and fetches would otherwise
+//! displace within a second. Recording does not inspect a message, so it costs a few hundred
+//! nanoseconds. Size, description and errors are computed when a message is shown, once. Recording
+//! never changes the behaviour of the cluster.
 //!
 //! Not here: when a host records (`sim/world/wire_capture.rs`, `live/wire_capture.rs`), and the
 //! descriptions of messages (`summary`).
@@ -28,18 +28,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 use summary::NetworkMessageSummary;
 
-/// How many older messages of clients are kept besides.
-const CAPACITY_OF_CLIENTS: usize = 64;
-/// The APIs that every client calls continually.
-const ROUTINE_APIS: [&str; 7] = [
-    "Fetch",
-    "Heartbeat",
-    "ConsumerGroupHeartbeat",
-    "ShareGroupHeartbeat",
-    "Metadata",
-    "ApiVersions",
-    "FindCoordinator",
-];
+/// How many older messages of each kind are kept besides.
+const OLDER_MESSAGES_MAX: usize = 64;
+
+/// The messages of clients that outlive the ring. Each kind has its own room, so that a client that
+/// looks for a leader again and again displaces no write, and a load no `Metadata` request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum OlderMessageKind {
+    /// A client finds a broker, or asks for its versions.
+    Discovery,
+    /// Any other, except for fetches and heartbeats, which clients send continually.
+    Work,
+}
 
 /// Identifies a message in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -156,11 +156,19 @@ impl CapturedMessage {
         }
     }
 
-    /// Whether it belongs to a client's request that is not routine.
-    fn is_notable_client_message(&self) -> bool {
+    /// `None` if it ends when it leaves the ring.
+    fn older_kind(&self) -> Option<OlderMessageKind> {
         let is_client =
             |end: &CapturedMessageEndpoint| matches!(end, CapturedMessageEndpoint::Client(_));
-        (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api_name())
+        if !is_client(&self.from) && !is_client(&self.to) {
+            return None;
+        }
+
+        match self.api_name() {
+            "Fetch" | "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat" => None,
+            "Metadata" | "ApiVersions" | "FindCoordinator" => Some(OlderMessageKind::Discovery),
+            _ => Some(OlderMessageKind::Work),
+        }
     }
 
     fn summary(&self) -> &NetworkMessageSummary {
@@ -195,8 +203,10 @@ impl CapturedMessage {
 pub struct MessageCaptureRing {
     /// The newest.
     entries: VecDeque<CapturedMessage>,
-    /// Older messages of clients, without the routine ones.
+    /// Older messages of clients, without fetches and heartbeats.
     older: VecDeque<CapturedMessage>,
+    /// How many of those are of each [`OlderMessageKind`].
+    older_counts: [usize; 2],
     next_id: u64,
     arrival_count: u64,
     /// The id of the message that has arrived last.
@@ -214,12 +224,7 @@ impl MessageCaptureRing {
         body: CapturedMessageBody,
     ) {
         if self.entries.len() == CAPTURED_MESSAGES_MAX {
-            self.older.extend(
-                self.entries.pop_front().filter(CapturedMessage::is_notable_client_message),
-            );
-            if self.older.len() > CAPACITY_OF_CLIENTS {
-                self.older.pop_front();
-            }
+            self.evict_oldest();
         }
 
         let recorded = Arc::new(CapturedBodyWithSummary { body, summary: OnceLock::new() });
@@ -234,6 +239,21 @@ impl MessageCaptureRing {
             recorded,
         });
         self.next_id += 1;
+    }
+
+    /// Removes the oldest message of the ring. One of a client replaces the oldest of its kind.
+    fn evict_oldest(&mut self) {
+        let Some(evicted) = self.entries.pop_front() else { return };
+        let Some(kind) = evicted.older_kind() else { return };
+
+        let count = &mut self.older_counts[kind as usize];
+        if *count < OLDER_MESSAGES_MAX {
+            *count += 1;
+        } else if let Some(index) = self.older.iter().position(|one| one.older_kind() == Some(kind))
+        {
+            self.older.remove(index);
+        }
+        self.older.push_back(evicted);
     }
 
     /// A message is in flight, and is expected to arrive at that time. False if the ring does not
@@ -522,15 +542,14 @@ mod tests {
         assert!(view.messages.iter().all(|message| message.state.is_in_flight()));
     }
 
-    #[test]
-    fn a_client_request_outlives_routine_messages() {
+    /// A ring with requests of one client. `api_of` gives the API of each by its number.
+    fn ring_of_client(count: u64, api_of: impl Fn(u64) -> &'static str) -> MessageCaptureRing {
         let mut ring = MessageCaptureRing::default();
         let client = CapturedMessageEndpoint::Client("shop".into());
         let broker = CapturedMessageEndpoint::Broker(BrokerId(1));
-        for number in 0..CAPTURED_MESSAGES_MAX as u64 + 100 {
-            let api = if number == 7 { "Produce" } else { "Fetch" };
+        for number in 0..count {
             let outline = CapturedMessageHeader {
-                api,
+                api: api_of(number),
                 version: None,
                 correlation_id: number,
                 is_response: false,
@@ -545,6 +564,23 @@ mod tests {
                 CapturedMessageBody::Outline(outline),
             );
         }
+        ring
+    }
+
+    #[test]
+    fn metadata_requests_and_writes_do_not_displace_each_other() {
+        for (rare, frequent) in [("Metadata", "Produce"), ("Produce", "Metadata")] {
+            let ring = ring_of_client(2_000, |number| if number == 7 { rare } else { frequent });
+            assert_eq!(ring.api_and_route(7).map(|(api, _)| api), Some(rare));
+            assert_eq!(ring.messages().count(), CAPTURED_MESSAGES_MAX + OLDER_MESSAGES_MAX + 1);
+            assert!(ring.messages().is_sorted_by_key(|message| message.id));
+        }
+    }
+
+    #[test]
+    fn a_client_request_outlives_routine_messages() {
+        let api_of = |number| if number == 7 { "Produce" } else { "Fetch" };
+        let mut ring = ring_of_client(CAPTURED_MESSAGES_MAX as u64 + 100, api_of);
         ring.record_delivered(
             InFlightMessageKey::Client(ConnectionId(1), 7, RpcDirection::Request),
             Instant::from_millis(900),
