@@ -72,3 +72,20 @@ fn the_page_has_the_address_of_a_broker_that_answers_and_no_key_for_going_back()
     terminal.wait_for_text(&format!("127.0.0.1:{}", port + 2));
     assert!(!terminal.text().contains("← back"), "{}", terminal.text());
 }
+
+#[test]
+fn escape_asks_before_it_ends_a_talk() {
+    let home = home();
+    let file = home.path().join("talk.md");
+    std::fs::write(&file, "Before.\n```kafkarium\nrun 1ms\n```\nAfter.\n").expect("a file");
+
+    let mut command = kafkarium_command(home.path());
+    command.args(["play", "--live", "--timing=tolerant"]).arg(file);
+    let mut terminal = PtyTerminal::start(command, 80, 24);
+    terminal.wait_for_text("Before.");
+    terminal.keys("\x1b");
+    terminal.wait_for_text("The talk ends");
+
+    terminal.keys("q");
+    terminal.wait_for_text("What Kafka is for");
+}

@@ -291,25 +291,28 @@ fn chosen_answer(lesson: &LessonView) -> Option<usize> {
     lesson.pages.last()?.chosen
 }
 
-/// In the middle of a lesson, the user has to confirm.
+/// In the middle of a lesson, the user has to confirm. So it is on every page of a talk on real
+/// brokers, which cannot be opened again.
 fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
     let cmd = Cmd::Lesson(LessonReaderAction::Leave);
-    if !lesson.conceals_cause() && (lesson.state == LessonState::Finished || !lesson.can_go_back) {
+    let is_live_talk = model.view.host.world.is_none();
+    let is_at_an_end = lesson.state == LessonState::Finished || !lesson.can_go_back;
+    if is_at_an_end && !is_live_talk && !lesson.conceals_cause() {
         return vec![cmd];
     }
 
     let (step, steps) = step_position(lesson);
-    let (title, position) = match lesson.incident {
-        Some(_) => ("Leave the incident?", "It is not solved yet".to_owned()),
-        None => ("Leave the lesson?", format!("You are at step {step} of {steps}")),
+    let position = format!("You are at step {step} of {steps}.");
+    let starts_over = "It starts over when you open it again.";
+    let (title, text, verb) = match lesson.incident {
+        Some(_) => ("Leave the incident?", format!("It is not solved yet. {starts_over}"), "leave"),
+        None if is_live_talk => {
+            let effect = "The talk ends, and you cannot return to it. The brokers keep running.";
+            ("End the talk?", format!("{position} {effect}"), "end it")
+        }
+        None => ("Leave the lesson?", format!("{position} {starts_over}"), "leave"),
     };
-    let text = format!("{position}. It starts over when you open it again.");
-    model.overlays.push(Dialog::Confirm(ConfirmDialog::new(
-        title.into(),
-        text,
-        ("q", "leave"),
-        cmd,
-    )));
+    model.overlays.push(Dialog::Confirm(ConfirmDialog::new(title.into(), text, ("q", verb), cmd)));
     Vec::new()
 }
 
