@@ -153,7 +153,9 @@ pub(super) fn draw(
     let hidden_errors = Vec::from_iter(client_rows::unresolved_errors(view).filter(is_hidden));
     let has_error_row = matches!(lines.last().map(|line| line.item), Some(ClientItem::Error(_)));
     let title_errors = if has_error_row { &[] } else { &hidden_errors[..] };
-    let panel = title(pen.theme, model, frame, title_errors);
+    let has_only_groups =
+        frame.is_lesson_view && items.iter().all(|item| matches!(item, ClientItem::Group(_)));
+    let panel = title(pen.theme, model, frame, has_only_groups, title_errors);
 
     let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
     let is_denied = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);
@@ -181,6 +183,7 @@ fn title<'a>(
     theme: &Theme,
     model: &Model,
     frame: ScreenLayout,
+    has_only_groups: bool,
     errors: &[&ClientError],
 ) -> Panel<'a> {
     if let [first, others @ ..] = errors {
@@ -193,7 +196,7 @@ fn title<'a>(
         return Panel::new(title).with_details([styled(text, theme.fg(error_role(first)))]);
     }
 
-    let panel = Panel::new(if frame.is_lesson_view { "Consumer groups" } else { TITLE });
+    let panel = Panel::new(if has_only_groups { "Consumer groups" } else { TITLE });
     let focused = model.cluster.focused_client_row();
     let is_sortable = !matches!(focused, None | Some(ClientRow::Error(_)));
     let panel = panel.with_keys(is_sortable.then_some(("s", "sort")));
