@@ -7,9 +7,9 @@
 
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer, LessonStepKind};
-use kafkarium_command::{BrokerSelector, Command, ProduceOrStopCommand, TopicCommand};
+use kafkarium_command::{BrokerSelector, Command};
+use kafkarium_lessons::first_topic;
 use kafkarium_sim::world::chunked_list::ChunkedList;
-use kafkarium_view::is_internal;
 use kafkarium_view::lesson_model::{
     Lesson, LessonFocus, LessonScriptAction, LessonScriptLine, ShownLessonPart,
 };
@@ -191,7 +191,8 @@ impl LessonSession {
 }
 
 /// The focus at the beginning: the first that the lesson sets, else the scene of its first topic,
-/// else the first partition that it names.
+/// else the first partition that it names. A focus on another topic than the first one would leave
+/// the pages before it empty, so it begins at its line.
 fn initial_focus(lesson: &Lesson) -> LessonFocus {
     let explicit = lesson.command_lines().find_map(|line| match &line.action {
         LessonScriptAction::LessonFocus(focus) => Some(focus.clone()),
@@ -210,16 +211,14 @@ fn initial_focus(lesson: &Lesson) -> LessonFocus {
         Some(LessonFocus::Partition(PartitionName::new(&partition.topic, partition.partition)))
     });
 
-    let scene = lesson.command_lines().find_map(|line| {
-        let LessonScriptAction::Command(command) = &line.action else { return None };
-        let topic = match &**command {
-            Command::Topic(TopicCommand::Create { name, .. }) => name,
-            Command::Produce(ProduceOrStopCommand::Records(produce)) => &produce.topic,
-            Command::Demo => "orders",
-            _ => return None,
-        };
-        (!is_internal(topic)).then(|| LessonFocus::Scene(topic.into(), Vec::new()))
-    });
+    let topic = first_topic(lesson);
+    let is_on_other_topic = |focus: &LessonFocus| match (focus, topic) {
+        (LessonFocus::Scene(shown, _), Some(first)) => **shown != *first,
+        (LessonFocus::Partition(shown), Some(first)) => *shown.topic != *first,
+        _ => false,
+    };
+    let explicit = explicit.filter(|focus| !is_on_other_topic(focus));
+    let scene = topic.map(|topic| LessonFocus::Scene(topic.into(), Vec::new()));
 
     explicit.or(scene).or(partition).unwrap_or(LessonFocus::Cluster)
 }

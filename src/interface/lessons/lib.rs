@@ -23,6 +23,7 @@ mod quotes;
 #[cfg(test)]
 mod style_tests;
 mod summary;
+mod topics;
 mod variables;
 
 pub use builtin::{
@@ -35,3 +36,4 @@ pub use parse::{
     FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with_plan, reseed_incident,
 };
 pub use summary::{duration_minutes, takeaway};
+pub use topics::{ScriptedTopic, first_topic};

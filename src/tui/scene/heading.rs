@@ -49,10 +49,21 @@ fn describe_records(input: &SceneInput<'_>) -> Option<(String, ColorRole)> {
     describe_ledger(view, topic)
 }
 
+/// The sentence for a topic that the lesson shows and does not create.
+pub(super) fn describe_missing_topic(input: &SceneInput<'_>) -> Option<String> {
+    let is_missing = input.script?.is_topic_missing;
+    is_missing.then(|| format!("There is no topic {}.", input.options.partition.topic))
+}
+
 /// Adds the first row of a lesson's scene: the name of the topic or partition, the state of its
 /// records, and `min.insync.replicas`.
 pub(super) fn add_heading(scene: &mut Scene, input: &SceneInput<'_>) {
     let row = input.geometry.heading;
+    if let Some(text) = describe_missing_topic(input) {
+        scene.add_text(row, &text, ColorRole::Text, true);
+        return;
+    }
+
     let Some((_, partition)) = input.partitions().next() else { return };
     if row.is_empty() {
         return;

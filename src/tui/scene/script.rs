@@ -7,6 +7,7 @@ use super::SceneOptions;
 use super::traffic::UNNAMED_CLIENT;
 use kafkarium_command::values::RateTimeUnit;
 use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand};
+use kafkarium_lessons::ScriptedTopic;
 use kafkarium_view::lesson_model::{Lesson, LessonFocus, LessonScriptAction};
 use kafkarium_view::{ClusterView, LessonState, SceneLayer};
 use std::collections::BTreeMap;
@@ -33,6 +34,8 @@ pub(super) struct SceneScript<'a> {
     topic: &'a str,
     /// Whether the author's text describes this moment, so that the scene needs no sentence.
     pub is_narrated: bool,
+    /// Whether the topic does not exist, and no later line creates it.
+    pub is_topic_missing: bool,
 }
 
 impl<'a> SceneScript<'a> {
@@ -43,11 +46,14 @@ impl<'a> SceneScript<'a> {
         let is_pause = !matches!(shown.state, LessonState::Running(_)) && !shown.is_away;
         let has_text = lesson.prose().next().is_some() || shown.state == LessonState::Asking;
         let is_narrated = (is_pause && has_text) || shown.running_screenshot().is_some();
-        lesson.incident.is_none().then_some(SceneScript {
-            lesson,
-            topic: &options.partition.topic,
-            is_narrated,
-        })
+
+        // The picture of only the brokers has a topic without a name.
+        let topic = &*options.partition.topic;
+        let is_topic_missing = view.scene.is_none()
+            && !topic.is_empty()
+            && ScriptedTopic::of(shown, topic) == ScriptedTopic::Missing;
+        let script = SceneScript { lesson, topic, is_narrated, is_topic_missing };
+        lesson.incident.is_none().then_some(script)
     }
 
     fn commands(self) -> impl Iterator<Item = &'a Command> {

@@ -6,6 +6,7 @@
 //! Not here: any judgement. The order and the colours are those of the findings
 //! (`view/assessment`).
 
+use super::heading::describe_missing_topic;
 use super::traffic::{is_cut, route};
 use super::{Scene, SceneInput, SceneShape, skip_columns};
 use crate::numbers::{format_count, pluralize};
@@ -111,6 +112,12 @@ fn choose_sentence(input: &SceneInput<'_>) -> (String, ColorRole) {
 }
 
 pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
+    // The heading has this one.
+    if let Some(text) = describe_missing_topic(input) {
+        scene.sentence = text;
+        return;
+    }
+
     let (text, role) = choose_sentence(input);
     if input.script.is_some_and(|script| script.is_narrated) {
         scene.sentence = text;

@@ -10,6 +10,7 @@ use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::LessonState;
 use kafkarium_view::lesson_model::{LessonScriptAction, LessonTextSpan, ShownLessonPart};
+use std::sync::Arc;
 
 /// Something that a command or claim names.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -192,4 +193,61 @@ fn the_first_lesson_shows_the_record_the_death_and_the_new_leader() {
         let expected = ["|◆|", "■|◆■|■", "■|✕◆■|■", "■|✕■|◆■", "■■|✕■|◆■■", "■■|■■|◆■■"];
         assert_eq!(states, expected, "presenting: {is_presenting}");
     }
+}
+
+/// The pictures of a script with two steps, after the commands of each.
+fn pictures_of_steps(first: &str, second: &str) -> [String; 2] {
+    let source = format!(
+        "```kafkarium\n{first}\n```\nOne is done.\n\n## Two\n\n```kafkarium\n{second}\n```\nTwo is done.\n"
+    );
+    let lesson = kafkarium_lessons::parse_lesson("talk.md", &source).expect("a lesson");
+    let mut reader = LessonConsole::with_lesson(Arc::new(lesson), ThemeName::Dark, 110, 36);
+    ["One is done.", "Two is done."].map(|text| {
+        reader.wait_for_step();
+        while !reader.text().contains(text) {
+            assert!(reader.turn_page(), "{}", reader.text());
+        }
+        picture(&mut reader)
+    })
+}
+
+#[test]
+fn a_focus_on_another_topic_leaves_the_earlier_pages_their_picture() {
+    for (second, expected) in [
+        ("topic create refunds\nfocus scene refunds\nrun 100ms", "refunds-0"),
+        ("topic create refunds\nfocus partition refunds-0\nrun 100ms", "refunds-0"),
+        ("focus scene pya", "There is no topic pya."),
+        ("focus partition pya-0", "There is no partition pya-0."),
+    ] {
+        let [before, after] = pictures_of_steps("topic create pay\nproduce pay --value a", second);
+        assert!(before.contains("pay-0") && before.contains('■'), "{second}:\n{before}");
+        assert!(after.contains(expected), "{second}:\n{after}");
+    }
+}
+
+#[test]
+fn a_picture_names_a_missing_topic_unless_a_later_line_creates_it() {
+    for (first, second, is_named) in [
+        ("topic create a\nfocus scene b", "topic create b", false),
+        ("topic create a\nfocus partition b-0", "topic create b", false),
+        ("focus scene clicks", "demo", false),
+        ("focus scene b", "run 1ms", true),
+        ("focus partition b-0\nrun 2s", "topic create a", true),
+        ("focus scene b", "! topic create b --replicas 9", true),
+        ("topic create b\nfocus scene b\ntopic delete b\nrun 1s", "run 1ms", true),
+    ] {
+        let [shown, _] = pictures_of_steps(first, second);
+        assert_eq!(shown.contains("There is no"), is_named, "{first}, {second}:\n{shown}");
+    }
+}
+
+#[test]
+fn the_picture_of_a_hurried_restart_has_the_refusal_of_the_producer() {
+    let mut reader = LessonConsole::new("rolling-restart", ThemeName::Dark, 110, 36);
+    while !reader.text().contains("One broker is up") {
+        assert!(reader.turn_page());
+    }
+    let picture = picture(&mut reader);
+    assert!(picture.contains("shop") && picture.contains("NOT_ENOUGH_REPLICAS"), "{picture}");
+    assert!(picture.contains("Producers and consumer groups"), "{picture}");
 }

@@ -14,6 +14,7 @@ use crate::scene::{Scene, SceneOptions, is_audit_reader, shown_losses};
 use crate::screen::Screen;
 use crate::screenshot::{to_svg, without_blank_last_rows};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
+use kafkarium_lessons::ScriptedTopic;
 use kafkarium_view::lesson_model::{LessonFocus, ShownLessonPart};
 use kafkarium_view::{BrokerId, BrokerState, ClusterView, LessonView, PartitionName};
 use ratatui::buffer::Buffer;
@@ -61,8 +62,15 @@ fn has_only_brokers(view: &ClusterView, lesson: &LessonView) -> bool {
     let has_commands =
         lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }));
     let is_starting = view.brokers.iter().all(|card| card.state == BrokerState::Starting);
-    let awaits_topic =
-        view.health.no_topics && (is_starting || matches!(lesson.focus, LessonFocus::Partition(_)));
+    let awaits_partition = |name: &PartitionName| match ScriptedTopic::of(lesson, &name.topic) {
+        ScriptedTopic::Created => view.health.no_topics,
+        ScriptedTopic::CreatedLater => {
+            view.partition_detail.as_ref().is_none_or(|detail| detail.name != *name)
+        }
+        ScriptedTopic::Missing => false,
+    };
+    let awaits_topic = (view.health.no_topics && is_starting)
+        || matches!(&lesson.focus, LessonFocus::Partition(name) if awaits_partition(name));
     let is_first_page = lesson.scene == 0 && !has_commands && !lesson.is_away;
     lesson.incident.is_none() && (is_first_page || awaits_topic)
 }
