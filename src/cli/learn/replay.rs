@@ -130,11 +130,13 @@ impl SimReplayArgs {
         }
 
         let link: RunLink = text.parse().map_err(CliError::usage)?;
-        let warning = link.version_warning();
         let is_lesson = link.origin.is_lesson();
         let repro_command = format!("kafkarium replay '{link}'");
         let screen_name = link.screen.clone();
-        let mut sim = RunLinkReplay::new(link).finish();
+        let mut replay = RunLinkReplay::new(link);
+        while !replay.advance() {}
+        let warning = replay.warning();
+        let mut sim = replay.finish();
 
         if let Some(warning) = warning {
             output::print_notice(&format!("kafkarium: {warning}"));

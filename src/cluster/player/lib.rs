@@ -49,7 +49,7 @@ pub use live_lesson::{LiveLesson, LiveLessonHost};
 pub use outputs::fill_in_outputs;
 pub use play::{LessonMismatch, LessonPlayer, LessonStepKind};
 pub use progress::LessonSession;
-pub use run_link_replay::RunLinkReplay;
+pub use run_link_replay::{QuizAnswers, RunLinkReplay};
 pub use sim_lesson::{SimLesson, build_forward_only_sim, build_interactive_sim};
 
 /// Parses a lesson, also one that is played in the run of a seed.

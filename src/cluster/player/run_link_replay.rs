@@ -5,17 +5,21 @@
 //! Not here: the format of a link (`sim::interactive`).
 
 use super::sim_lesson::build_interactive_sim;
-use kafkarium_command::{Command, RunCommandDuration};
+use kafkarium_command::{Command, Reply, RunCommandDuration};
 use kafkarium_lessons::{parse_builtin, reseed_incident};
 use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
 use kafkarium_sim::run::{SimOptions, SimRun};
 use kafkarium_sim::world::NodeCounts;
-use kafkarium_view::{LessonReaderAction, LessonState};
+use kafkarium_view::{ConsoleBackend, LessonReaderAction, LessonState, ViewRequest};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The most events in one call of [`RunLinkReplay::advance`], so that a front end can show the
 /// progress.
 const ROUND_EVENTS_MAX: u32 = 20_000;
+
+/// The choices of a lesson's reader, each by the number of steps that were played at its question.
+pub type QuizAnswers = BTreeMap<usize, usize>;
 
 /// A simulation on its way to the moment of a link.
 pub struct RunLinkReplay {
@@ -23,6 +27,9 @@ pub struct RunLinkReplay {
     link: RunLink,
     /// How many of the link's commands, inputs or pages are done.
     done: usize,
+    answers: QuizAnswers,
+    /// The commands of the link that have failed, each with its reason.
+    failures: Vec<(Command, String)>,
 }
 
 impl RunLinkReplay {
@@ -57,7 +64,35 @@ impl RunLinkReplay {
             }
         };
 
-        RunLinkReplay { sim: sim.with_origin(link.origin.clone()), link, done: 0 }
+        RunLinkReplay {
+            sim: sim.with_origin(link.origin.clone()),
+            link,
+            done: 0,
+            answers: QuizAnswers::new(),
+            failures: Vec::new(),
+        }
+    }
+
+    /// Gives these answers to the questions on the way to a lesson's page.
+    #[must_use]
+    pub fn with_answers(self, answers: QuizAnswers) -> RunLinkReplay {
+        RunLinkReplay { answers, ..self }
+    }
+
+    /// Why the run so far may not be what the link means: it is from another version, or has
+    /// commands that fail.
+    pub fn warning(&self) -> Option<String> {
+        let mut sentences = Vec::from_iter(self.link.version_warning());
+        if let [(command, reason), others @ ..] = &self.failures[..] {
+            let reason = reason.trim_end_matches('.');
+            sentences.push(format!("`{command}` in the link has failed: {reason}."));
+            match others.len() {
+                0 => {}
+                1 => sentences.push("So has 1 later command.".to_owned()),
+                count => sentences.push(format!("So have {count} later commands.")),
+            }
+        }
+        (!sentences.is_empty()).then(|| sentences.join(" "))
     }
 
     /// Runs a part of the way. Returns whether the moment is reached.
@@ -68,6 +103,7 @@ impl RunLinkReplay {
 
         if let Some((moment, input)) = self.link.inputs.get(self.done) {
             if self.sim.timeline_mut().run_towards(*moment, ROUND_EVENTS_MAX) {
+                observe(&mut self.sim);
                 self.sim.apply_incident_input(input);
                 self.done += 1;
             }
@@ -79,8 +115,11 @@ impl RunLinkReplay {
             return self.sim.timeline_mut().run_towards(until, ROUND_EVENTS_MAX);
         };
         if self.sim.timeline_mut().run_towards(*moment, ROUND_EVENTS_MAX) {
-            // A command that fails has also failed in the original run.
-            self.sim.timeline_mut().execute(command.clone());
+            observe(&mut self.sim);
+            // The run continues, because the command may have failed in the original one too.
+            if let Reply::Failed { reason, .. } = self.sim.timeline_mut().execute(command.clone()) {
+                self.failures.push((command.clone(), reason));
+            }
             self.done += 1;
         }
         false
@@ -88,10 +127,18 @@ impl RunLinkReplay {
 
     /// Takes one step towards a page of the lesson. Returns whether it is reached.
     fn turn_page(&mut self, page: usize) -> bool {
-        match self.sim.lesson_view().map(|lesson| lesson.state) {
-            Some(LessonState::Running(_)) => {}
-            Some(LessonState::Waiting | LessonState::Asking) if self.done + 1 < page => {
-                self.done += 1
+        let Some(lesson) = self.sim.lesson_view() else { return true };
+        if lesson.state == LessonState::Asking
+            && let Some(&choice) = self.answers.get(&lesson.progress.0)
+        {
+            self.sim.handle_lesson_action(&LessonReaderAction::Choose(choice));
+        }
+
+        match lesson.state {
+            LessonState::Running(_) => {}
+            LessonState::Waiting | LessonState::Asking if self.done + 1 < page => {
+                observe(&mut self.sim);
+                self.done += 1;
             }
             _ => return true,
         }
@@ -127,11 +174,18 @@ impl RunLinkReplay {
     }
 }
 
+/// Takes a view, as the console of the original run did before each input. Otherwise the observer
+/// would lack what a broker has done since its last periodic report, if that input kills it.
+fn observe(sim: &mut InteractiveSim) {
+    sim.view(&ViewRequest::default());
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use kafkarium_base::time::Instant;
-    use kafkarium_command::{Reply, parse_line};
+    use kafkarium_command::parse_line;
+    use kafkarium_view::{PartitionDetailRequest, PartitionName};
     use std::time::Duration;
 
     fn open(text: &str) -> InteractiveSim {
@@ -215,6 +269,40 @@ mod tests {
             (state(&opened), opened.lesson_view().map(|view| view.lesson.seed)),
             (state(&sim), Some(5))
         );
+    }
+
+    #[test]
+    fn a_link_shows_the_last_high_watermark_of_a_dead_leader() {
+        for (link, topic, number, expected) in [
+            ("lesson=the-group-that-died&page=4", "__consumer_offsets", 9, 4),
+            (
+                "seed=1&do=2+topic+create+t+--assignment+3&do=3+produce+t+--count+5&do=3+kill+3&at=5",
+                "t",
+                0,
+                5,
+            ),
+        ] {
+            let partition = PartitionName::new(topic, number);
+            let partition_detail = Some(PartitionDetailRequest { partition, from: 0, to: 0 });
+            let view = open(link).view(&ViewRequest { partition_detail, ..ViewRequest::default() });
+            let detail = view.partition_detail.as_ref().expect(link);
+            assert_eq!((detail.leader, detail.high_watermark), (None, Some(expected)), "{link}");
+        }
+    }
+
+    #[test]
+    fn a_command_that_fails_gets_a_warning() {
+        let warning = |text: &str| {
+            let mut replay = RunLinkReplay::new(text.parse().expect(text));
+            while !replay.advance() {}
+            replay.warning().unwrap_or_default()
+        };
+        assert_eq!(warning("seed=7&do=1+kill+2"), "");
+
+        let text = warning("v=0.0.1&seed=7&do=1+kill+9&do=1+kill+2&do=1+start+8");
+        assert!(text.starts_with("The link is from kafkarium 0.0.1"), "{text}");
+        assert!(text.contains("`kill 9` in the link has failed: there is no broker 9"), "{text}");
+        assert!(text.ends_with("So has 1 later command."), "{text}");
     }
 
     #[test]
