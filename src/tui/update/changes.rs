@@ -135,12 +135,27 @@ pub(crate) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cm
     request_broker_forecast(model)
 }
 
-/// Requests the effect for the selected column.
+/// Requests the effect for the selected column. A web page would offer its confirmation in place of
+/// the screen's keys, so there it takes a click on the broker.
 pub(crate) fn request_broker_forecast(model: &mut Model) -> Vec<Cmd> {
+    if model.is_in_page {
+        forget_forecast(model);
+        return Vec::new();
+    }
+    request_clicked_broker_forecast(model)
+}
+
+/// Forgets the effect for the earlier selection.
+fn forget_forecast(model: &mut Model) {
     model.pending_confirm = None;
     model.pending_change = None;
     model.kill_preview.pressed_at_ms = None;
     model.selection.is_displaced = false;
+}
+
+/// Requests the effect for the broker whose card the user has clicked.
+pub(crate) fn request_clicked_broker_forecast(model: &mut Model) -> Vec<Cmd> {
+    forget_forecast(model);
     match selected_broker(model) {
         Some(card) if model.view.host.can.faults && !kill_preview::is_shown(model) => {
             let (key, line) = kill_preview::kill_or_recovery(&card);

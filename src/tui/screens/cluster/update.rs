@@ -286,7 +286,7 @@ pub(super) fn on_click(
         return Some(if click.is_double {
             press_key(model, "x")
         } else {
-            changes::request_broker_forecast(model)
+            changes::request_clicked_broker_forecast(model)
         });
     }
 

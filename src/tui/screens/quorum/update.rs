@@ -44,7 +44,7 @@ pub(super) fn on_click(
     Some(if click.is_double {
         vec![Cmd::Press("x")]
     } else {
-        changes::request_broker_forecast(model)
+        changes::request_clicked_broker_forecast(model)
     })
 }
 
