@@ -74,7 +74,7 @@ function megabytesAtMinute(minute: number): number {
   console.log(`MB of memory after ${minute} minutes: ${(module.memoryBytes / 1e6).toFixed(0)}`);
   return module.memoryBytes / 1e6;
 }
-send({ type: "open", fragment: "", seed: 1, scores: "{}" });
+send({ type: "open", fragment: "", seed: 1, scores: "{}", reloadState: "" });
 const afterFive = megabytesAtMinute(5);
 report("MB of growth in a minute", (megabytesAtMinute(20) - afterFive) / 15, 1);
 const sceneLink = send({ type: "start", choice: "scene" });

@@ -15,6 +15,7 @@ export class CommandField {
   private mode: CommandFieldMode = { type: "command" };
   private keys: KeyButton[] = [];
   private isModal = false;
+  private picture: PageState["picture"] | undefined;
   /** The characters that the console's field has got. */
   private sent: string[] = [];
 
@@ -40,10 +41,12 @@ export class CommandField {
     const startsFilling = "label" in field && !("label" in this.mode);
     const endsFilling = !("label" in field) && this.sent.length > 0;
     if (startsFilling || endsFilling) this.clear();
-    if (isModal && !this.isModal && picture === "console") scrollToConsole();
+    const hasReply = (isModal && !this.isModal) || this.picture === "output";
+    if (hasReply && picture === "console") scrollToConsole();
     this.mode = field;
     this.keys = keys;
     this.isModal = isModal;
+    this.picture = picture;
 
     const label = "label" in field ? field.label : "";
     setText(byId("line-label"), label);

@@ -4,6 +4,7 @@ import { byId, onButton, setText, showButtons } from "./dom";
 import { keyInput } from "./keyboard";
 import { LessonList, LessonPanel } from "./lessons";
 import type { KeyButton, PageInput, PageState, StartChoice } from "./messages";
+import { OutputPanel } from "./output";
 
 /** Buttons for keys. Those that do not fit are behind a button of their own. */
 class KeyBar {
@@ -47,6 +48,7 @@ export class PageControls {
   private readonly keys = new KeyBar(byId("keys"));
   private readonly lessonKeys = new KeyBar(byId("lesson-keys"));
   private readonly lesson = new LessonPanel();
+  private readonly output = new OutputPanel();
   private readonly list: LessonList;
 
   constructor(send: (input: PageInput) => void) {
@@ -81,6 +83,7 @@ export class PageControls {
     const changes = [this.lessonKeys.show(state.lesson?.keys ?? []), this.keys.show(state.keys)];
     if (changes.includes(true)) for (const bar of [this.lessonKeys, this.keys]) bar.fit();
     this.lesson.show(state.lesson);
+    this.output.show(state.output);
     this.list.show(state.lessons);
   }
 }

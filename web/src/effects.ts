@@ -1,18 +1,26 @@
 /** What the module asks of the browser: the address, downloads, the clipboard, dialogs and storage. */
 
-import { byId, ignoreRefusal } from "./dom";
-import { addressOf, setAddress } from "./history";
-import type { PageEffect, PageState, PanicReport } from "./messages";
+import { byId, ignoreRefusal, setText } from "./dom";
+import { addressOf, saveReloadState, setAddress } from "./history";
+import type { LinkTarget, PageEffect, PageState, PanicReport } from "./messages";
 
 const SCORES_KEY = "kafkarium.lessons";
+const LINK_TITLES: Record<LinkTarget, string> = {
+  moment: "The link to this moment",
+  lessonPage: "The link to this page of the lesson",
+  incidentStart: "The link to the beginning of this incident",
+};
 
 export function applyEffect(effect: PageEffect): void {
   switch (effect.type) {
     case "address":
       setAddress(effect.fragment, effect.isFromHistory);
       break;
+    case "reloadState":
+      saveReloadState(effect.json);
+      break;
     case "shareLink":
-      showLink(addressOf(effect.fragment));
+      showLink(addressOf(effect.fragment), effect.target);
       break;
     case "copy":
       navigator.clipboard?.writeText(effect.text).catch(() => showWarning("The browser does not allow copying here."));
@@ -43,7 +51,9 @@ export function showWarning(text: string): void {
   byId("warning").hidden = text === "";
 }
 
-function showLink(address: string): void {
+function showLink(address: string, target: LinkTarget): void {
+  setText(byId("link-title"), LINK_TITLES[target]);
+  byId("link-omits").hidden = target === "moment";
   const field = byId<HTMLInputElement>("link-address");
   field.value = address;
   byId("link-copied").hidden = true;

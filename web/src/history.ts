@@ -8,14 +8,22 @@ interface HistoryEntry {
   /** A random number that the entries of one cluster share. */
   clusterId: number;
   place: string;
+  /** What the module keeps besides the address, such as the answers in a lesson and the cluster below it. */
+  reloadState?: string;
 }
 
-/** The places that show the user's cluster, and have its commands in their address. */
-const CLUSTER_PLACES = ["start", "learn", "console"];
 /** The place of a lesson from the user's file, which has no address. */
 const FILE_PLACE = "file";
 
 const currentEntry = (): HistoryEntry | null => history.state;
+
+export const loadReloadState = (): string => currentEntry()?.reloadState ?? "";
+
+export function saveReloadState(reloadState: string): void {
+  const entry = currentEntry();
+  if (entry === null || entry.reloadState === reloadState) return;
+  ignoreRefusal(() => history.replaceState({ ...entry, reloadState }, ""));
+}
 
 export function addressOf(fragment: string): string {
   return Object.assign(new URL(location.href), { hash: fragment }).href;
@@ -32,17 +40,19 @@ export function placeOf(fragment: string): string {
 
 /** Passes Back and Forward to the module. Any other address, or one that the module cannot take now, is loaded. */
 export function followHistory(send: (input: PageInput) => void, isRunning: () => boolean): void {
-  // After a reload the cluster is the same only if the address had its commands.
+  // After a reload the cluster is the same only if the address or the entry of a lesson had its commands.
   const loaded = currentEntry();
-  const clusterId = loaded !== null && CLUSTER_PLACES.includes(loaded.place) ? loaded.clusterId : Math.random();
-  const first: HistoryEntry = { clusterId, place: placeOf(location.hash.slice(1)) };
+  const hasCluster = loaded !== null && loaded.place !== FILE_PLACE;
+  const clusterId = hasCluster ? loaded.clusterId : Math.random();
+  const first: HistoryEntry = { clusterId, place: placeOf(location.hash.slice(1)), reloadState: loadReloadState() };
   ignoreRefusal(() => history.replaceState(first, ""));
 
   addEventListener("popstate", () => {
     const entry = currentEntry();
     if (entry?.clusterId !== clusterId || !isRunning()) return location.reload();
     for (const dialog of document.querySelectorAll("dialog")) dialog.close();
-    send({ type: "history", fragment: entry.place === FILE_PLACE ? null : location.hash.slice(1) });
+    const fragment = entry.place === FILE_PLACE ? null : location.hash.slice(1);
+    send({ type: "history", fragment, reloadState: loadReloadState() });
   });
 }
 

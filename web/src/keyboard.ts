@@ -2,6 +2,7 @@
 
 import { byId } from "./dom";
 import type { PageInput, PageState } from "./messages";
+import { scrollOutput } from "./output";
 
 /** The console's names of keys, by the browser's. */
 export const KEY_NAMES: Record<string, string> = {
@@ -57,9 +58,12 @@ export class Keyboard {
     const target = event.target as HTMLElement;
     const isInTerminal = byId("terminal").contains(target);
     if (key !== "Shift") this.paneMoves = key === "Tab" && isInTerminal ? this.paneMoves + 1 : 0;
+    if (state.picture === "output" && isFreeToScroll(event) && scrollOutput(key)) return true;
     if (!isInTerminal && isForBrowser(event, state)) return false;
     if (key === "Tab" && !state.isModal && (state.picture !== "console" || !isInTerminal)) return false;
     if (key === "Tab" && !state.isModal && this.paneMoves > PANE_MOVES_MAX) return false;
+    // The arrows of a table that has the focus scroll it.
+    if (target.matches(".table") && (key === "ArrowLeft" || key === "ArrowRight") && isWide(target)) return false;
     const isReading = state.lesson?.answers.length === 0 && state.screens.some(isLearnScreen) && !state.isModal;
     const scroll = isReading && !control ? SCROLL_KEYS[key] : undefined;
     // At the end of the text, the keys of a presentation remote turn the page.
@@ -84,12 +88,22 @@ function canScroll({ scrollTop, scrollHeight, clientHeight }: HTMLElement, direc
   return direction < 0 ? scrollTop > 0 : scrollTop + clientHeight < scrollHeight - 1;
 }
 
+const isWide = ({ scrollWidth, clientWidth }: HTMLElement) => scrollWidth > clientWidth;
+
+/** Whether a key is neither a shortcut of the browser nor an edit in a field. */
+function isFreeToScroll({ target, altKey, ctrlKey, metaKey }: KeyboardEvent): boolean {
+  const isEditing = target === byId("line") ? byId<HTMLInputElement>("line").value !== "" : isInControl(target);
+  return !isEditing && !altKey && !ctrlKey && !metaKey;
+}
+
+const isInControl = (target: EventTarget | null) => (target as HTMLElement).closest("input, select, dialog") !== null;
+
 const isLearnScreen = ({ label, isPressed }: PageState["screens"][number]) => isPressed && label === "Learn";
 
 /** Whether a key outside the terminal has its usual meaning in a web page. */
 function isForBrowser(event: KeyboardEvent, state: PageState): boolean {
   const target = event.target as HTMLElement;
-  if (target.closest("input, select, dialog") !== null) return true;
+  if (isInControl(target)) return true;
   if (target.closest("button, a, summary") !== null && (event.key === "Enter" || event.key === " ")) return true;
   // Alt with an arrow goes back or forward, and Ctrl with a letter copies or searches.
   if ((event.altKey && !event.ctrlKey) || (event.ctrlKey && !event.altKey && isCharacter(event))) return true;

@@ -1,7 +1,8 @@
 /** The text of the open lesson, and the list of lessons. */
 
 import { byId, create, setText, showButtons } from "./dom";
-import type { AnswerVotes, LessonListEntry, LessonText, PageInput, TextParagraph, TextSpan } from "./messages";
+import type { LessonListEntry, LessonText, PageInput } from "./messages";
+import { createBlocks, createVotes } from "./paragraphs";
 
 export class LessonPanel {
   private shownTitle = "";
@@ -12,7 +13,7 @@ export class LessonPanel {
     const title = lesson?.title ?? "";
     setText(byId("lesson-title"), title);
     const text = byId("lesson-text");
-    const paragraphs = (lesson?.paragraphs ?? []).map(createParagraph);
+    const paragraphs = createBlocks(lesson?.paragraphs ?? []);
     let kept = 0;
     while (paragraphs[kept]?.isEqualNode(text.children.item(kept))) kept++;
     while (text.children.length > kept) text.lastElementChild?.remove();
@@ -39,36 +40,6 @@ export class LessonPanel {
       (right?.nextElementSibling ?? right)?.scrollIntoView({ block: "nearest" });
     [this.shownTitle, this.hadAnswers] = [title, answers.length > 0];
   }
-}
-
-function createSpan({ text, isBold, color, background }: TextSpan): HTMLElement {
-  const span = create(isBold ? "strong" : "span", text);
-  span.style.color = color ?? "";
-  span.style.background = background ?? "";
-  return span;
-}
-
-function createParagraph({ margin, spans, isMonospace, votes }: TextParagraph): HTMLParagraphElement {
-  const paragraph = create("p");
-  if (margin !== null) {
-    paragraph.style.setProperty("--margin-cells", String([...margin.text].length));
-    paragraph.append(Object.assign(createSpan(margin), { className: "margin" }));
-  }
-  paragraph.append(...spans.map(createSpan));
-  // Code, tables, commands and their output keep their columns.
-  const text = paragraph.textContent;
-  paragraph.classList.toggle("output", isMonospace || /^(\$ | {2}[^ ]{2,} .* {2})/.test(text));
-  paragraph.append(...createVotes(votes));
-  return paragraph;
-}
-
-function createVotes(votes: AnswerVotes | null | undefined): HTMLElement[] {
-  if (!votes) return [];
-  const { count, total, isTyped } = votes;
-  const hands = isTyped && count === 0 ? "how many hands?" : `${count} ${count === 1 ? "hand" : "hands"}`;
-  const row = Object.assign(create(isTyped ? "strong" : "span", ` ${hands}`), { className: "votes" });
-  row.prepend(Object.assign(create("meter"), { max: Math.max(total, 1), value: count, ariaHidden: "true" }));
-  return [row];
 }
 
 export class LessonList {

@@ -5,7 +5,7 @@ import { WorkerConnection } from "./connection";
 import { PageControls } from "./controls";
 import { byId } from "./dom";
 import { applyEffect, loadScores, saveScores, showBusy, showPanic, showWarning } from "./effects";
-import { followHistory, placeOf } from "./history";
+import { followHistory, loadReloadState, placeOf } from "./history";
 import { Keyboard } from "./keyboard";
 import type { PageInput, PageResponse, PageState, TerminalFrame } from "./messages";
 import { SceneView } from "./scene";
@@ -46,7 +46,8 @@ class Page {
 
   constructor() {
     const seed = Math.floor(Math.random() * 2 ** 32);
-    this.send({ type: "open", fragment: location.hash.slice(1), seed, scores: loadScores() });
+    const stored = { scores: loadScores(), reloadState: loadReloadState() };
+    this.send({ type: "open", fragment: location.hash.slice(1), seed, ...stored });
     this.sendViewport();
     const observer = new ResizeObserver(() => this.sendViewport());
     for (const id of ["terminal", "scene"]) observer.observe(byId(id));

@@ -12,14 +12,14 @@ export interface Viewport {
 }
 
 export type PageInput =
-  | { type: "open"; fragment: string; seed: number; scores: string }
+  | { type: "open"; fragment: string; seed: number; scores: string; reloadState: string }
   | ({ type: "viewport" } & Viewport)
   | { type: "tick" | "checkLessons" | "shareLink" }
   | { type: "key"; name: string; control: boolean; alt: boolean; shift: boolean }
   | { type: "lessonKey" | "openScreen"; name: string }
   | { type: "text" | "paste" | "search" | "fieldSubmit"; text: string }
   | { type: "fieldEdit"; deleted: number; inserted: string }
-  | { type: "history"; fragment: string | null }
+  | { type: "history"; fragment: string | null; reloadState: string }
   | { type: "mouse"; button: number; column: number; row: number }
   | { type: "line"; line: string }
   | { type: "start"; choice: StartChoice }
@@ -48,8 +48,13 @@ export interface TextSpan {
 export interface TextParagraph {
   margin: TextSpan | null;
   spans: TextSpan[];
-  isMonospace: boolean;
+  layout: "prose" | "code" | "output" | "tableRow";
   votes: AnswerVotes | null;
+}
+
+export interface CommandOutput {
+  line: string;
+  paragraphs: TextParagraph[];
 }
 
 export interface AnswerVotes {
@@ -88,10 +93,11 @@ export type CommandFieldMode =
 
 export interface PageState {
   title: string | null;
-  picture: "console" | "lessonCells" | "scene" | "lessonList";
+  picture: "console" | "lessonCells" | "scene" | "lessonList" | "output";
   start: StartScreen | null;
   lesson: LessonText | null;
   lessons: LessonListEntry[];
+  output: CommandOutput | null;
   isModal: boolean;
   field: CommandFieldMode;
   reply: string | null;
@@ -101,9 +107,12 @@ export interface PageState {
   scores: Record<string, [number, number]>;
 }
 
+export type LinkTarget = "moment" | "lessonPage" | "incidentStart";
+
 export type PageEffect =
   | { type: "address"; fragment: string; isFromHistory: boolean }
-  | { type: "shareLink"; fragment: string }
+  | { type: "reloadState"; json: string }
+  | { type: "shareLink"; fragment: string; target: LinkTarget }
   | { type: "copy" | "warning"; text: string }
   | { type: "download"; name: string; text: string }
   | { type: "progress"; percent: number }

@@ -60,6 +60,11 @@ test("a link of another version warns, and an invalid one names its mistake", as
   await expect(page.getByRole("alert")).toContainText("`lesson=<img src=x>` in the link: there is no such lesson");
 });
 
+test("a command of a link that fails is reported", async ({ page }) => {
+  await open(page, "seed=7&do=5+kill+9&at=6");
+  await expect(page.getByRole("alert")).toContainText("`kill 9` in the link has failed: there is no broker 9");
+});
+
 test("save is a download, and SQL leads to the program", async ({ page }) => {
   await open(page, "seed=1&do=1+topic+create+orders&do=2+kill+2");
   const [download] = await Promise.all([page.waitForEvent("download"), runLine(page, "save mine")]);

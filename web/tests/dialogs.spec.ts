@@ -67,6 +67,26 @@ test("a command that is typed on the first screen has a reply", async ({ page })
   await expect(page.locator("#reply")).toContainText("alive is 3");
 });
 
+test("the Faults screen has its own keys", async ({ page }) => {
+  await open(page, `${ONE_TOPIC}&screen=faults`);
+  await button(page, "cut one way").click();
+  await button(page, /^confirm: link cut/).click();
+  await expect(page).toHaveURL(/link\+cut/);
+});
+
+test("the dialog of a link names what it opens", async ({ page }) => {
+  for (const [fragment, title] of [
+    [ONE_TOPIC, "this moment"],
+    ["lesson=leader-failover&page=2", "this page of the lesson"],
+    ["incident=checkout-times-out&seed=7", "the beginning of this incident"],
+  ] as const) {
+    await page.goto("about:blank");
+    await open(page, fragment);
+    await button(page, "Copy link").click();
+    await expect(page.getByRole("dialog", { name: `The link to ${title}` })).toContainText("kafkarium open 'LINK'");
+  }
+});
+
 test.describe("on a phone", () => {
   test.use(PHONE);
 
@@ -85,13 +105,29 @@ test.describe("on a phone", () => {
   test("a reply below the text of an incident comes into view", async ({ page }, info) => {
     await open(page, "incident=checkout-times-out&seed=7");
     for (const [line, reply] of [
-      ["broker list", "broker list"],
-      ["start 9", "no broker 9"],
+      ["broker metrics", page.getByRole("heading", { name: "broker metrics" })],
+      ["start 9", screen(page).locator("> div", { hasText: "no broker 9" }).first()],
     ] as const) {
       await page.locator("main").evaluate((main) => main.scrollTo(0, 0));
       await runLine(page, line);
-      await expect(screen(page).locator("> div", { hasText: reply }).first()).toBeInViewport();
+      await expect(reply).toBeInViewport();
       await page.screenshot({ path: info.outputPath(`${line}.png`) });
     }
+  });
+
+  test("a table that is wider than the console keeps its rows, and scrolls", async ({ page }, info) => {
+    await open(page, "seed=1&brokers=7&at=1");
+    await runLine(page, "broker metrics");
+    const table = page.locator("#output .table").first();
+    await expect(table).toContainText("BROKER");
+    const heights = await table.locator("p").evaluateAll((rows) => rows.map((row) => row.clientHeight));
+    expect(Math.max(...heights)).toBeLessThan(20);
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);
+    await page.screenshot({ path: info.outputPath("metrics.png") });
+
+    await page.keyboard.press("ArrowRight");
+    await expect.poll(() => table.evaluate(({ scrollLeft }) => scrollLeft)).toBeGreaterThan(0);
+    await button(page, "close").tap();
+    await expect(screen(page)).toBeVisible();
   });
 });

@@ -37,6 +37,31 @@ test("Back and Forward keep the cluster, also after a reload", async ({ page }) 
   await expect(page).toHaveURL(/kill\+1.*start\+1/);
 });
 
+test("a reload in a lesson keeps the answers, presenter mode and the cluster", async ({ page }) => {
+  await open(page, ONE_TOPIC);
+  await runLine(page, "learn leader-failover");
+  const next = page.locator('#lesson-keys [value="↵"]');
+  for (const number of [2, 3]) {
+    await next.click();
+    await expect(page).toHaveURL(new RegExp(`page=${number}$`));
+    await expect(next).not.toContainText("hurry");
+  }
+  await button(page, /^From the ISR/).click();
+  await button(page, "presenter").click();
+  await expect(page.locator("header")).toBeHidden();
+
+  // The second reload follows no input.
+  for (let reload = 0; reload < 2; reload++) {
+    await page.reload();
+    await expect(button(page, /^From the ISR/)).toHaveAttribute("aria-pressed", "true");
+    await expect(page.locator("header")).toBeHidden();
+  }
+  await page.keyboard.press("Escape");
+  await expect(button(page, "stay")).toBeVisible();
+  await button(page, "leave").click();
+  await expect(page).toHaveURL(/seed=1&.*create\+orders/);
+});
+
 test("Back leaves a lesson from a file, and Forward opens it again", async ({ page }) => {
   await open(page, ONE_TOPIC);
   const buffer = Buffer.from("My own text.\n\n```kafkarium\nkill 1\n```\n");

@@ -2,15 +2,17 @@
 //! a terminal shows.
 
 use crate::messages::{
-    AnswerVotes, KeyButton, LessonListEntry, LessonText, LessonTextSize, TextParagraph, TextSpan,
-    hint_buttons,
+    AnswerVotes, KeyButton, LessonListEntry, LessonText, LessonTextSize, ParagraphLayout,
+    TextParagraph, TextSpan, hint_buttons,
 };
 use kafkarium_command::parse_line;
 use kafkarium_tui::model::Model;
 use kafkarium_tui::pen::StyledText;
 use kafkarium_tui::screen::Screen;
 use kafkarium_tui::screens::learn::list::{lesson_summary, section_label};
-use kafkarium_tui::screens::learn::text::{RenderedLesson, UNWRAPPED_WIDTH, choice_letter};
+use kafkarium_tui::screens::learn::text::{
+    MonospaceRow, RenderedLesson, UNWRAPPED_WIDTH, choice_letter,
+};
 use kafkarium_tui::screens::learn::{replay_rows, step_position};
 use kafkarium_view::lesson_model::{Lesson, LessonTextSpan, Paragraph, ShownLessonPart};
 use kafkarium_view::{LessonState, LessonView};
@@ -87,7 +89,9 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
         let rows = replay_rows(&model.theme, &model.view, lesson, UNWRAPPED_WIDTH);
         let is_indented =
             |row: &[StyledText<'_>]| row.first().is_some_and(|(text, _)| text.trim().is_empty());
-        paragraphs.extend(rows.iter().map(|row| to_paragraph(row, is_indented(row))));
+        paragraphs.extend(
+            rows.iter().map(|row| to_paragraph(row, is_indented(row), ParagraphLayout::Prose)),
+        );
     }
 
     let keys = lesson_buttons(model, lesson, !answers.is_empty());
@@ -118,29 +122,33 @@ fn lesson_buttons(model: &Model, lesson: &LessonView, has_answers: bool) -> Vec<
 }
 
 fn paragraphs(text: &RenderedLesson, votes: &[AnswerVotes]) -> Vec<TextParagraph> {
+    let layout = |index: usize| match text.monospace.get(&index) {
+        None => ParagraphLayout::Prose,
+        Some(MonospaceRow::Code) => ParagraphLayout::Code,
+        Some(MonospaceRow::Output) => ParagraphLayout::Output,
+        Some(MonospaceRow::Table) => ParagraphLayout::TableRow,
+    };
     let rows = text.rows.iter().enumerate().filter(|(_, row)| !row.is_empty());
     rows.map(|(index, row)| TextParagraph {
-        is_monospace: text.monospace.iter().any(|rows| rows.contains(&index)),
         votes: text
             .choices
             .iter()
             .zip(votes)
             .find(|((first_row, _), _)| *first_row == index)
             .map(|(_, votes)| *votes),
-        ..to_paragraph(row, text.indented.contains(&index))
+        ..to_paragraph(row, text.indented.contains(&index), layout(index))
     })
     .collect()
 }
 
-/// A row as a paragraph of prose. `is_indented`: its first piece is its margin.
-fn to_paragraph(row: &[StyledText<'_>], is_indented: bool) -> TextParagraph {
+/// A row as a paragraph. `is_indented`: its first piece is its margin.
+pub(crate) fn to_paragraph(
+    row: &[StyledText<'_>],
+    is_indented: bool,
+    layout: ParagraphLayout,
+) -> TextParagraph {
     let (margin, rest) = row.split_at(usize::from(is_indented));
-    TextParagraph {
-        margin: join_spans(margin).pop(),
-        spans: join_spans(rest),
-        is_monospace: false,
-        votes: None,
-    }
+    TextParagraph { margin: join_spans(margin).pop(), spans: join_spans(rest), layout, votes: None }
 }
 
 /// The hands for each answer of the last question; empty if they were not counted.

@@ -19,11 +19,13 @@ pub struct PageRequest {
 #[serde(tag = "type", rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum PageInput {
     /// The page starts. `fragment` is the address after `#`, `seed` is random, and `scores` is the
-    /// stored JSON of [`LessonScores`].
+    /// stored JSON of [`LessonScores`]. `reload_state` is that of this entry of the history.
     Open {
         fragment: String,
         seed: u32,
         scores: String,
+        #[serde(default)]
+        reload_state: String,
     },
     Viewport(Viewport),
     /// Only time has passed.
@@ -75,6 +77,8 @@ pub enum PageInput {
     /// Back or Forward has reached an earlier address of this page. `None`: the user's file.
     History {
         fragment: Option<String>,
+        #[serde(default)]
+        reload_state: String,
     },
     Start {
         choice: StartChoice,
@@ -171,6 +175,8 @@ pub enum PagePicture {
     LessonCells,
     Scene,
     LessonList,
+    /// The output of a command that is too wide for the terminal.
+    Output,
 }
 
 /// Everything on the page outside the terminal and the scene.
@@ -185,6 +191,8 @@ pub struct PageState {
     pub lesson: Option<LessonText>,
     /// The lessons that match the search, while the picture is their list.
     pub lessons: Vec<LessonListEntry>,
+    /// `Some` while it is the picture.
+    pub output: Option<CommandOutput>,
     /// Whether a dialog or a count of hands takes all keys.
     pub is_modal: bool,
     pub field: CommandFieldMode,
@@ -274,15 +282,34 @@ pub struct LessonText {
     pub keys: Vec<KeyButton>,
 }
 
-/// A paragraph of a lesson, or a row of its code or of a table.
+/// A command with its output.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct CommandOutput {
+    pub line: String,
+    pub paragraphs: Vec<TextParagraph>,
+}
+
+/// How a paragraph is set. Neighbouring lines of output and rows of tables form one block.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum ParagraphLayout {
+    Prose,
+    /// A command, or a line of code.
+    Code,
+    /// A sentence in the output of a command.
+    Output,
+    /// It never wraps: its table shrinks or scrolls.
+    TableRow,
+}
+
+/// A paragraph of a lesson, or a line of code, of output or of a table.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TextParagraph {
     /// An indent, a prompt or the mark of an item. All lines of `spans` are to the right of it.
     pub margin: Option<TextSpan>,
     pub spans: Vec<TextSpan>,
-    /// Whether it has columns to keep.
-    pub is_monospace: bool,
+    pub layout: ParagraphLayout,
     /// `Some` for a revealed answer on which a class has voted.
     pub votes: Option<AnswerVotes>,
 }
@@ -325,6 +352,18 @@ pub(crate) fn hint_buttons(model: &Model, keymap: ScreenKeymap) -> Vec<KeyButton
     keymap.button_hints(model).into_iter().map(|(key, label)| KeyButton::new(key, label)).collect()
 }
 
+/// What a link opens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum LinkTarget {
+    /// The present moment of a cluster.
+    Moment,
+    /// The present page, without the reader's answers and faults.
+    LessonPage,
+    /// The symptom, without the learner's progress.
+    IncidentStart,
+}
+
 /// Something that only the page can do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "type", rename_all = "camelCase")]
@@ -335,9 +374,14 @@ pub enum PageEffect {
         /// It answers [`PageInput::History`], and so adds no entry to the history.
         is_from_history: bool,
     },
-    /// Offer the link to this moment.
+    /// Store this text in the present entry of the history, and return it with that entry.
+    ReloadState {
+        json: String,
+    },
+    /// Offer a link.
     ShareLink {
         fragment: String,
+        target: LinkTarget,
     },
     Copy {
         text: String,

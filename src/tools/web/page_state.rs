@@ -4,6 +4,7 @@ use crate::lesson_text::{lesson_list, lesson_text};
 use crate::messages::{
     CommandFieldMode, KeyButton, PagePicture, PageState, StartScreen, hint_buttons,
 };
+use crate::output::wide_output;
 use kafkarium_tui::headline::cluster_headline;
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::key_binding::pause_key_hint;
@@ -59,6 +60,7 @@ pub(crate) fn page_state(
         start,
         lesson,
         lessons: if picture == PagePicture::LessonList { lesson_list(model) } else { Vec::new() },
+        output: wide_output(model),
         is_modal: !model.overlays.is_empty() || is_counting_hands(model),
         field: command_field_mode(model),
         reply: reply.map(text_of),
@@ -103,6 +105,8 @@ pub(crate) fn command_field_mode(model: &Model) -> CommandFieldMode {
 fn dialog_buttons(model: &Model, hints: &[(&str, &str)]) -> Vec<KeyButton> {
     let movements = match model.overlays.last() {
         None | Some(Dialog::Confirm(_)) => Vec::new(),
+        // The browser scrolls it.
+        Some(Dialog::Output(_)) if wide_output(model).is_some() => Vec::new(),
         Some(Dialog::Form(_)) => [&ROW_KEYS[..], &FORM_KEYS].concat(),
         Some(_) => ROW_KEYS.to_vec(),
     };

@@ -7,17 +7,19 @@
 //! (`start`) and the buttons (`page_state`).
 
 use crate::messages::{
-    CommandFieldMode, PageEffect, PageInput, PagePicture, PageRequest, PageResponse, PageState,
-    SceneFrame, StartChoice, Viewport,
+    CommandFieldMode, LinkTarget, PageEffect, PageInput, PagePicture, PageRequest, PageResponse,
+    PageState, SceneFrame, StartChoice, Viewport,
 };
+use crate::output::wide_output;
 use crate::page_state::{command_field_mode, is_counting_hands, page_state};
+use crate::reload_state::{ReloadState, record_answer};
 use crate::scene::scene_frame;
 use crate::screen::TerminalScreen;
 use crate::start::{self, SlowMotion};
 use crate::{checks, panic_link};
 use kafkarium_command::WEB_PAGE;
 use kafkarium_player::{
-    LessonBackend, RunLinkReplay, fill_in_outputs, parse_lesson, simulator_refusal,
+    LessonBackend, QuizAnswers, RunLinkReplay, fill_in_outputs, parse_lesson, simulator_refusal,
 };
 use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
 use kafkarium_text::{BomDecodingReader, TextFile};
@@ -66,8 +68,12 @@ pub struct BrowserSession {
     backend: LessonBackend<InteractiveSim, InteractiveSim>,
     /// The link that is being opened. Meanwhile the console takes no input.
     opening: Option<RunLinkReplay>,
-    /// The screen that it names.
+    /// The lesson of that link, while `opening` is the user's cluster below it.
+    opening_lesson: Option<RunLinkReplay>,
+    /// The screen that the link names.
     opening_screen: Option<String>,
+    /// The predictions in the open lesson.
+    answers: QuizAnswers,
     /// `Some` while the first screen is open.
     start: Option<SlowMotion>,
     viewport: Viewport,
@@ -105,7 +111,9 @@ impl Default for BrowserSession {
             driver,
             backend,
             opening: None,
+            opening_lesson: None,
             opening_screen: None,
+            answers: QuizAnswers::new(),
             start: None,
             viewport: Viewport {
                 columns: 80,
@@ -176,10 +184,10 @@ impl BrowserSession {
     fn apply_input(&mut self, input: PageInput) {
         match input {
             PageInput::Tick => {}
-            PageInput::Open { fragment, seed, scores } => {
+            PageInput::Open { fragment, seed, scores, reload_state } => {
                 self.seed = u64::from(seed % 10_000);
                 self.driver.model.learn.scores = serde_json::from_str(&scores).unwrap_or_default();
-                self.open_link(&fragment);
+                self.open_page(&fragment, ReloadState::from_json(&reload_state));
             }
             PageInput::Viewport(viewport) => self.set_viewport(viewport),
             PageInput::CheckLessons => {
@@ -188,7 +196,10 @@ impl BrowserSession {
             PageInput::RunSeed { seed } => {
                 self.effects.push(PageEffect::Report { lines: vec![checks::seed_hash(seed)] })
             }
-            PageInput::History { fragment } => self.follow_history(fragment.as_deref()),
+            PageInput::History { fragment, reload_state } => {
+                self.answers = ReloadState::from_json(&reload_state).answers;
+                self.follow_history(fragment.as_deref());
+            }
 
             _ if self.opening.is_some() => {}
             PageInput::Key { name, control, alt, shift } => {
@@ -306,10 +317,19 @@ impl BrowserSession {
     fn share_link(&mut self) {
         let link = self.backend.active_sim().run_link();
         let effect = match link.and_then(|link| self.with_screen(link).to_checked_string()) {
-            Ok(fragment) => PageEffect::ShareLink { fragment },
+            Ok(fragment) => PageEffect::ShareLink { fragment, target: self.link_target() },
             Err(error) => PageEffect::Warning { text: format!("There is no link: {error}.") },
         };
         self.effects.push(effect);
+    }
+
+    /// What the link of the visible cluster opens.
+    fn link_target(&self) -> LinkTarget {
+        match &self.driver.model.view.lesson {
+            None => LinkTarget::Moment,
+            Some(lesson) if lesson.incident.is_some() => LinkTarget::IncidentStart,
+            Some(_) => LinkTarget::LessonPage,
+        }
     }
 
     /// Opens a screen as its tab does.
@@ -342,6 +362,7 @@ impl BrowserSession {
     /// Shows the lesson or the screen of an earlier address. The user's cluster stays as it is now.
     fn follow_history(&mut self, fragment: Option<&str>) {
         self.opening = None;
+        self.opening_lesson = None;
         self.is_following_history = true;
         self.has_input = true;
         self.close_dialogs();
@@ -389,6 +410,22 @@ impl BrowserSession {
         }
     }
 
+    /// Opens the address with which the page was loaded. A lesson opens on top of the cluster that
+    /// the user had before a reload, or else of a demo cluster.
+    fn open_page(&mut self, fragment: &str, state: ReloadState) {
+        self.driver.model.is_presenting = state.is_presenting;
+        self.driver.model.learn.is_large = state.is_large;
+        self.answers = state.answers;
+        self.open_link(fragment);
+
+        if is_lesson_link(fragment) {
+            // A run that has outgrown the limits of a link does not parse.
+            let own = state.cluster.and_then(|link| link.parse().ok());
+            let cluster = own.unwrap_or_else(|| RunLink::demo(self.seed));
+            self.opening_lesson = self.opening.replace(RunLinkReplay::new(cluster));
+        }
+    }
+
     /// Without a link, or with an invalid one, the page shows its first screen.
     fn open_link(&mut self, fragment: &str) {
         let link = match fragment.parse::<RunLink>() {
@@ -403,9 +440,8 @@ impl BrowserSession {
         };
 
         self.opening_screen.clone_from(&link.screen);
-        self.effects.extend(link.version_warning().map(|text| PageEffect::Warning { text }));
         panic_link::set(Some(link.clone()));
-        self.opening = Some(RunLinkReplay::new(link));
+        self.opening = Some(RunLinkReplay::new(link).with_answers(self.answers.clone()));
     }
 
     /// Replays a further part of the link that is being opened, and shows its cluster at the end.
@@ -417,12 +453,16 @@ impl BrowserSession {
             return;
         }
 
+        if let Some(lesson) = self.opening_lesson.take() {
+            self.set_base_sim(replay.finish());
+            self.opening = Some(lesson);
+            return;
+        }
+
+        self.effects.extend(replay.warning().map(|text| PageEffect::Warning { text }));
         let sim = replay.finish();
         self.driver.close_tails(&mut self.backend);
         if sim.lesson_view().is_some() {
-            if !self.is_following_history {
-                self.set_base_sim(RunLinkReplay::new(RunLink::demo(self.seed)).finish());
-            }
             self.backend.open_lesson_sim(sim).expect("it needs no thread");
             self.on_cluster_switched(Screen::Learn);
         } else {
@@ -517,7 +557,7 @@ impl BrowserSession {
                         self.driver.model.overlays.clear();
                         let link = fragment.parse().map(|link| self.with_screen(link).to_string());
                         let fragment = link.unwrap_or_else(|_| fragment.to_owned());
-                        (PageEffect::ShareLink { fragment }, None)
+                        (PageEffect::ShareLink { fragment, target: self.link_target() }, None)
                     }
                     None => (PageEffect::Copy { text }, Some("Copied.".to_owned())),
                 }
@@ -538,6 +578,11 @@ impl BrowserSession {
                 }
             }
             Cmd::Submit(line) if needs_real_brokers(&line) => (PageEffect::ExplainInstall, None),
+            Cmd::Submit(_) => {
+                // A key that confirms its own question takes effect in a later request.
+                self.has_input = true;
+                return None;
+            }
             Cmd::ExplainRealBrokers | Cmd::Record(_) | Cmd::SaveRecording(_) => {
                 (PageEffect::ExplainInstall, None)
             }
@@ -577,6 +622,7 @@ impl BrowserSession {
 
         let picture = match &scene {
             Some(_) => PagePicture::Scene,
+            None if wide_output(model).is_some() => PagePicture::Output,
             None if !model.overlays.is_empty() => PagePicture::Console,
             None if model.shows_only_lesson_picture() => PagePicture::LessonCells,
             None if model.screen == Screen::Learn && model.view.lesson.is_none() => {
@@ -635,8 +681,7 @@ impl BrowserSession {
         RunLink { screen: (!is_usual).then_some(name), ..link }
     }
 
-    /// After an input, the address names the run, the screen and the progress in an incident. It
-    /// has the moment only while time is paused.
+    /// After an input, updates what a panic and a reload return to.
     fn update_links(&mut self) {
         let sim = self.backend.active_sim();
         let inputs = sim.incident_inputs();
@@ -648,7 +693,14 @@ impl BrowserSession {
         }
         panic_link::follow(sim);
 
-        let Ok(mut link) = sim.run_link() else {
+        self.update_address();
+        self.update_reload_state();
+    }
+
+    /// The address names the run, the screen and the progress in an incident.
+    fn update_address(&mut self) {
+        let sim = self.backend.active_sim();
+        let Some(link) = address_link(sim) else {
             self.set_address(String::new());
             return;
         };
@@ -657,10 +709,7 @@ impl BrowserSession {
             return;
         }
 
-        if !sim.is_paused() {
-            link.until = None;
-        }
-        let inputs = inputs.to_vec();
+        let inputs = sim.incident_inputs().to_vec();
         let link = self.with_screen(link);
 
         let fragment = if inputs.is_empty() {
@@ -673,10 +722,39 @@ impl BrowserSession {
         self.set_address(fragment);
     }
 
+    fn update_reload_state(&mut self) {
+        let mut cluster = None;
+        match self.backend.active_sim().lesson_view() {
+            Some(lesson) => {
+                record_answer(&mut self.answers, &lesson);
+                cluster = address_link(self.backend.base_sim()).map(|link| link.to_string());
+            }
+            None => self.answers.clear(),
+        }
+
+        let model = &self.driver.model;
+        let state = ReloadState {
+            cluster,
+            answers: self.answers.clone(),
+            is_presenting: model.is_presenting,
+            is_large: model.learn.is_large,
+        };
+        self.effects.push(PageEffect::ReloadState { json: state.to_json() });
+    }
+
     fn set_address(&mut self, fragment: String) {
         self.effects
             .push(PageEffect::Address { fragment, is_from_history: self.is_following_history });
     }
+}
+
+/// The link of a run for an address, which has the moment only while time is paused.
+fn address_link(sim: &InteractiveSim) -> Option<RunLink> {
+    let mut link = sim.run_link().ok()?;
+    if !sim.is_paused() {
+        link.until = None;
+    }
+    Some(link)
 }
 
 fn needs_real_brokers(line: &str) -> bool {

@@ -1,7 +1,8 @@
 //! Tests of a session through the JSON of the page. `web/tests` has the same in a browser.
 
 use crate::messages::{
-    CommandFieldMode, LessonTextSize, PageEffect, PagePicture, PageState, SceneFrame,
+    CommandFieldMode, LessonTextSize, LinkTarget, PageEffect, PagePicture, PageState,
+    ParagraphLayout, SceneFrame,
 };
 use crate::panic_link;
 use crate::session::BrowserSession;
@@ -19,6 +20,14 @@ struct TestPage {
 
 impl TestPage {
     fn open(fragment: &str, is_phone: bool) -> TestPage {
+        TestPage::load(fragment, "", is_phone)
+    }
+
+    fn reload(&self) -> TestPage {
+        TestPage::load(self.address(), self.reload_state(), false)
+    }
+
+    fn load(fragment: &str, reload_state: &str, is_phone: bool) -> TestPage {
         let session = BrowserSession::default();
         let terminal = vt100::Parser::default();
         let mut page = TestPage {
@@ -29,7 +38,10 @@ impl TestPage {
             effects: Vec::new(),
             now_ms: 0,
         };
-        page.send(json!({ "type": "open", "fragment": fragment, "seed": 7, "scores": "not JSON" }));
+        page.send(json!({
+            "type": "open", "fragment": fragment, "seed": 7, "scores": "not JSON",
+            "reloadState": reload_state,
+        }));
         let columns = if is_phone { 60 } else { 120 };
         let viewport = json!({
             "type": "viewport", "columns": columns, "rows": 24, "sceneColumns": columns * 2 / 3, "sceneRows": 18,
@@ -109,6 +121,14 @@ impl TestPage {
             _ => None,
         });
         addresses.next_back().map_or("", String::as_str)
+    }
+
+    fn reload_state(&self) -> &str {
+        let mut states = self.effects.iter().filter_map(|effect| match effect {
+            PageEffect::ReloadState { json } => Some(json),
+            _ => None,
+        });
+        states.next_back().map_or("", String::as_str)
     }
 
     fn last_warning(&self) -> &str {
@@ -195,7 +215,7 @@ fn a_link_restores_the_screen() {
         page.send(json!({ "type": "text", "text": keys }));
         page.run_line("url");
         let shared = page.effects.iter().find_map(|effect| match effect {
-            PageEffect::ShareLink { fragment } => Some(fragment.as_str()),
+            PageEffect::ShareLink { fragment, .. } => Some(fragment.as_str()),
             _ => None,
         });
         for link in [page.address(), shared.expect("a link")] {
@@ -337,6 +357,59 @@ fn back_and_forward_keep_the_cluster_of_the_user() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_reload_in_a_lesson_keeps_the_score_presenter_mode_and_the_cluster_of_the_user() {
+    let mut page = TestPage::open("seed=1&do=1+topic+create+mine", false);
+    page.run_line("learn leader-failover");
+    page.press_lesson_key("P");
+    while !page.lesson_text().contains("The end") {
+        if page.state.lesson.as_ref().is_some_and(|lesson| !lesson.answers.is_empty()) {
+            page.press_lesson_key("b");
+            let reloaded = page.reload();
+            assert_eq!(reloaded.state.lesson, page.state.lesson);
+            page = reloaded;
+        }
+        page.press_lesson_key("↵");
+        assert!(page.now_ms < 10_000, "the lesson does not end");
+    }
+
+    let mut page = page.reload();
+    assert!(page.lesson_text().contains("You got 1 of 2 predictions"), "{}", page.lesson_text());
+    assert_eq!(page.state.lesson.as_ref().map(|text| text.size), Some(LessonTextSize::Presenter));
+    page.press_lesson_key("Esc");
+    assert!(page.address().contains("create+mine"), "{}", page.address());
+}
+
+#[test]
+fn selecting_a_broker_by_keys_asks_for_no_kill() {
+    let mut page = TestPage::open("seed=1&dedicated-controllers=3&do=2+topic+create+t", false);
+    for screen in ["Cluster", "Partition", "Quorum", "Faults"] {
+        page.send(json!({ "type": "openScreen", "name": screen }));
+        for key in ["j", "l"] {
+            assert_eq!(page.state.keys[0].label, "heal", "{screen}: {:?}", page.state.keys);
+            page.send(json!({ "type": "text", "text": key }));
+        }
+        assert_eq!(page.state.keys[0].label, "heal", "{screen}: {:?}", page.state.keys);
+    }
+    page.send(json!({ "type": "text", "text": "K" }));
+    assert!(page.state.keys[1].label.starts_with("confirm: kill"), "{:?}", page.state.keys);
+}
+
+#[test]
+fn output_that_is_wider_than_the_terminal_is_set_by_the_browser() {
+    let mut page = TestPage::open("seed=1&do=1+topic+create+orders", true);
+    page.run_line("topic list");
+    assert_eq!((page.state.picture, &page.state.output), (PagePicture::Console, &None));
+
+    page.run_line("broker metrics");
+    let output = page.state.output.clone().expect("an output");
+    let rows = output.paragraphs.iter().filter(|row| row.layout == ParagraphLayout::TableRow);
+    assert!(page.state.picture == PagePicture::Output && rows.count() >= 4, "{output:?}");
+    page.send(json!({ "type": "text", "text": "q" }));
+    assert_eq!((page.state.picture, &page.state.output), (PagePicture::Console, &None));
+}
+
+#[test]
 fn an_invalid_link_is_reported_and_the_first_screen_opens() {
     let mut page = TestPage::open("seed=1&do=1+quit", false);
     assert!(
@@ -408,7 +481,7 @@ fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it_and_a_rel
     let mut reloaded = TestPage::open(page.address(), true);
     assert_eq!(reloaded.lesson_text(), page.lesson_text());
     reloaded.run_line("url");
-    let is_fresh = |effect: &PageEffect| matches!(effect, PageEffect::ShareLink { fragment } if !fragment.contains("input"));
+    let is_fresh = |effect: &PageEffect| matches!(effect, PageEffect::ShareLink { fragment, target: LinkTarget::IncidentStart } if !fragment.contains("input"));
     assert!(reloaded.effects.iter().any(is_fresh), "{:?}", reloaded.effects);
 }
 

@@ -24,6 +24,12 @@ pub struct CommandOutputDialog {
 }
 
 impl CommandOutputDialog {
+    /// The lines that take several rows on a terminal with this many columns.
+    pub fn lines_wider_than(&self, columns: u16) -> impl Iterator<Item = &str> {
+        let cells = columns.saturating_sub(FRAME_COLUMNS);
+        self.lines.iter().map(String::as_str).filter(move |line| width(line) > cells)
+    }
+
     /// The width of the page on a terminal with this many columns, and its rows.
     fn width_and_rows(&self, columns: u16) -> (u16, Vec<&str>) {
         let longest = self.lines.iter().map(|line| width(line)).max().unwrap_or(0);

@@ -18,8 +18,7 @@ use kafkarium_view::lesson_model::{
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
 use ratatui::style::Modifier;
-use std::collections::BTreeSet;
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most rows of a command's output; the text has the important parts.
 const OUTPUT_ROWS: usize = 12;
@@ -29,6 +28,28 @@ const MAX_WIDTH: u16 = 78;
 pub const UNWRAPPED_WIDTH: u16 = u16::MAX / 2;
 /// The width of its tables and rules, which it cannot wrap: that of a phone.
 const UNWRAPPED_TABLE_WIDTH: u16 = 42;
+
+/// A row that needs letters of one width.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MonospaceRow {
+    /// A command, or a line of code.
+    Code,
+    /// A sentence in the output of a command.
+    Output,
+    /// A row with columns, or a rule. It must not wrap.
+    Table,
+}
+
+impl MonospaceRow {
+    fn of_output(line: &str) -> MonospaceRow {
+        if has_columns(line) { MonospaceRow::Table } else { MonospaceRow::Output }
+    }
+}
+
+/// Whether a line of output is a row of a table: commands put two spaces between its columns.
+pub fn has_columns(line: &str) -> bool {
+    line.trim().contains("  ")
+}
 
 /// The text of a lesson, in rows.
 #[derive(Debug, Clone, Default)]
@@ -42,8 +63,8 @@ pub struct RenderedLesson {
     pub choices: Vec<(usize, usize)>,
     /// The selected answer, if one can be selected.
     pub chosen: Option<usize>,
-    /// The rows of code, tables and rules, which need letters of one width.
-    pub monospace: Vec<Range<usize>>,
+    /// The rows that are not prose, by their index.
+    pub monospace: BTreeMap<usize, MonospaceRow>,
     /// The rows whose first piece is an indent, a prompt or the mark of an item. A front end that
     /// wraps such a row continues it to the right of that piece.
     pub indented: BTreeSet<usize>,
@@ -147,6 +168,18 @@ impl RenderedLesson {
         }
     }
 
+    /// Records the kind of the rows from `first` on.
+    fn set_monospace(&mut self, first: usize, kind: MonospaceRow) {
+        self.monospace.extend((first..self.rows.len()).map(|row| (row, kind)));
+    }
+
+    /// Adds a command after its prompt.
+    fn push_prompt(&mut self, command: StyledText<'_>, theme: &Theme, cells: u16) {
+        let first = self.rows.len();
+        self.push_wrapped(styled("$ ", theme.fg(ColorRole::Faint)), &[command], cells);
+        self.set_monospace(first, MonospaceRow::Code);
+    }
+
     /// The row before a paragraph: empty, but inside a quote with its bar. An item directly follows
     /// prose.
     fn push_paragraph_gap(
@@ -207,9 +240,7 @@ impl RenderedLesson {
             }
         };
 
-        if paragraph.kind != ParagraphKind::Prose {
-            self.monospace.push(self.rows.len()..self.rows.len() + rows.len());
-        }
+        let first_row = self.rows.len();
         for (index, mut row) in rows.into_iter().enumerate() {
             if !rest.is_empty() {
                 let margin = if index == 0 { &first } else { &rest };
@@ -220,23 +251,27 @@ impl RenderedLesson {
             }
             self.rows.push(row);
         }
+
+        match paragraph.kind {
+            ParagraphKind::Prose => {}
+            ParagraphKind::Code if !paragraph.text().lines().any(has_columns) => {
+                self.set_monospace(first_row, MonospaceRow::Code)
+            }
+            _ => self.set_monospace(first_row, MonospaceRow::Table),
+        }
     }
 
     /// `$ kill leader of orders-0`, and the output of the cluster.
     fn push_command(&mut self, typed: &str, output: &str, theme: &Theme, cells: u16) {
-        self.push_wrapped(
-            styled("$ ", theme.fg(ColorRole::Faint)),
-            &[styled(typed, theme.fg(ColorRole::Client))],
-            cells,
-        );
+        self.push_prompt(styled(typed, theme.fg(ColorRole::Client)), theme, cells);
         if output == format!("`{typed}` is done.") {
             return;
         }
 
         let lines: Vec<&str> = output.lines().collect();
         for output in lines.iter().take(OUTPUT_ROWS) {
-            let has_columns = output.trim().contains("  ");
-            if has_columns || width(output) + 2 <= cells {
+            let first = self.rows.len();
+            if has_columns(output) || width(output) + 2 <= cells {
                 // A table keeps its columns, and is cut if it does not fit.
                 let dim = theme.fg(ColorRole::Dim);
                 self.indented.insert(self.rows.len());
@@ -248,9 +283,11 @@ impl RenderedLesson {
                     cells,
                 );
             }
+            self.set_monospace(first, MonospaceRow::of_output(output));
         }
         if lines.len() > OUTPUT_ROWS {
             let more = format!("  … {} more lines", lines.len() - OUTPUT_ROWS);
+            self.monospace.insert(self.rows.len(), MonospaceRow::Output);
             self.rows.push(vec![styled(more, theme.fg(ColorRole::Faint))]);
         }
     }
@@ -324,12 +361,8 @@ impl RenderedLesson {
             LessonState::Running(_) => {
                 if let Some(typed) = lesson.running_line().and_then(LessonScriptLine::typed_command)
                 {
-                    let prompt = styled("$ ", theme.fg(ColorRole::Faint));
-                    self.push_wrapped(
-                        prompt,
-                        &[styled(format!("{typed} …"), theme.fg(ColorRole::Lag))],
-                        cells,
-                    );
+                    let command = styled(format!("{typed} …"), theme.fg(ColorRole::Lag));
+                    self.push_prompt(command, theme, cells);
                 }
 
                 if let Some(screenshot) =
