@@ -3,10 +3,13 @@
 //! Invariant: the transaction stays open until its coordinator or a client aborts it.
 
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_client::producer::{BatchDeliveryReport, DeliveryError, OutgoingRecord};
+use kafkarium_client::producer::{
+    BatchDeliveryReport, DeliveryError, OutgoingRecord, fits_in_request,
+};
 use kafkarium_client::transaction::{TransactionalProducer, TxnProducerOptions};
 use kafkarium_command::limits::{RECORD_OVERHEAD_BYTES, TRANSACTION_BYTES};
 use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::BatchBuilder;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,6 +35,8 @@ pub(super) struct OpenTxnProducer {
     bytes: u64,
     /// `None` until the transaction begins.
     deadline_ms: Option<u64>,
+    /// No request can hold one of its batches, so the transaction has not begun.
+    is_too_large: bool,
 }
 
 impl OpenTxnProducer {
@@ -45,7 +50,13 @@ impl OpenTxnProducer {
             retry_backoff_ms: RETRY_BACKOFF_MS,
         };
         let producer = TransactionalProducer::new(options);
-        OpenTxnProducer { producer, records: BTreeMap::new(), bytes: 0, deadline_ms: None }
+        OpenTxnProducer {
+            producer,
+            records: BTreeMap::new(),
+            bytes: 0,
+            deadline_ms: None,
+            is_too_large: false,
+        }
     }
 
     /// Adds a record to the transaction. Without a partition it goes to partition 0.
@@ -72,10 +83,14 @@ impl OpenTxnProducer {
         if self.records.is_empty() {
             return;
         }
-        let batches = self.records.iter().map(|(partition, records)| {
-            (partition.clone(), records.chunks(BATCH_RECORDS_MAX).map(build_batch).collect())
-        });
-        self.producer.begin_with_batches(batches.collect());
+        let batches = Vec::from_iter(self.records.iter().map(|(partition, records)| {
+            (partition.clone(), Vec::from_iter(records.chunks(BATCH_RECORDS_MAX).map(build_batch)))
+        }));
+
+        self.is_too_large = !batches.iter().flat_map(|(_, batches)| batches).all(fits_in_request);
+        if !self.is_too_large {
+            self.producer.begin_with_batches(batches.into_iter().collect());
+        }
         self.deadline_ms = Some(deadline_ms);
     }
 
@@ -86,7 +101,9 @@ impl OpenTxnProducer {
 
     /// The results of all records, once all are written or the transaction has failed.
     pub(super) fn take_reports(&mut self, now_ms: u64) -> Vec<BatchDeliveryReport> {
-        let result = if let Some(offsets) = self.producer.written_base_offsets() {
+        let result = if self.is_too_large {
+            Err(DeliveryError::Rejected(ErrorCode::MessageTooLarge))
+        } else if let Some(offsets) = self.producer.written_base_offsets() {
             Ok(offsets)
         } else if self.producer.take_outcome().is_some() {
             let reason = self.producer.last_abort_reason();
@@ -112,7 +129,7 @@ impl OpenTxnProducer {
                     payload_bytes: batch.iter().map(|(_, record)| record.payload_bytes()).sum(),
                     partition: Some(partition.clone()),
                     crc: None,
-                    may_be_written: outcome.is_err(),
+                    may_be_written: outcome.is_err() && !self.is_too_large,
                     outcome,
                 });
             }
@@ -132,4 +149,23 @@ fn build_batch(records: &[NumberedRecord]) -> Batch {
         );
     }
     builder.build().expect("an uncompressed batch")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_command::limits::RECORD_SIZE;
+
+    #[test]
+    fn a_record_that_no_request_can_hold_fails_before_the_transaction_begins() {
+        let value = vec![0; usize::try_from(RECORD_SIZE.max).expect("it fits")];
+        let record = OutgoingRecord { value: Some(value.into()), ..OutgoingRecord::default() };
+        let mut producer = OpenTxnProducer::new("payments", None);
+        producer.add("orders", 1, record).expect("a transaction may be as large");
+        producer.begin(30_000);
+
+        let [report] = &producer.take_reports(0)[..] else { panic!("one batch") };
+        assert_eq!(report.outcome, Err(DeliveryError::Rejected(ErrorCode::MessageTooLarge)));
+        assert!(!report.may_be_written && !producer.is_waiting());
+    }
 }

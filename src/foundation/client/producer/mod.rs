@@ -934,11 +934,15 @@ impl Client for Producer {
     }
 }
 
-/// Builds a batch that fits in a request. A broker answers a longer request only by closing the
+/// Whether a request can hold a batch. A broker answers a longer request only by closing the
 /// connection, so it would be repeated until its timeout.
+pub fn fits_in_request(batch: &Batch) -> bool {
+    batch.size() + BATCH_ENVELOPE_BYTES <= MAX_FRAME_BYTES
+}
+
 fn build_sendable_batch(builder: BatchBuilder) -> Result<Batch, DeliveryError> {
     let batch = builder.build().map_err(|error| DeliveryError::Encoding(error.to_string()))?;
-    if batch.size() + BATCH_ENVELOPE_BYTES > MAX_FRAME_BYTES {
+    if !fits_in_request(&batch) {
         return Err(DeliveryError::Rejected(ErrorCode::MessageTooLarge));
     }
     Ok(batch)
