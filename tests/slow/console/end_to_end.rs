@@ -175,11 +175,12 @@ fn quitting_needs_confirmation_while_another_program_is_connected() {
     let mut command = kafkarium_command(home.path());
     command.args(["consume", "orders", "--group", "outside", "--follow", "-b", &server]);
     let reader = ChildProcess::spawn(command.stdout(Stdio::null()).stderr(Stdio::null()));
+    terminal.keys("8");
+    // The timeline names the group before the graph has the box that a search can find.
+    terminal.wait_for_text("│ outside ");
+    terminal.keys("/outside\r");
     // The process of a connection is determined from time to time: until then its number is
     // unknown.
-    terminal.keys("8");
-    terminal.wait_for_text(" outside ");
-    terminal.keys("/outside\r");
     terminal.wait_for_text(&format!("({})", reader.id()));
     terminal.keys("q");
     terminal.wait_for_text("Another program is connected to the cluster.");
