@@ -161,9 +161,11 @@ impl Quorum {
         }
 
         let wait_ms = self.settings.fetch_wait_max_ms;
-        // A lost message costs a part of the fetch timeout, not all of it.
+        // A lost message costs a voter a part of the fetch timeout, not all of it. An observer
+        // starts no election, and waits as long as Kafka's does.
         let slack_ms = self.settings.fetch_timeout_ms.saturating_sub(wait_ms) / 2;
-        let timeout_ms = self.settings.request_timeout_ms.min(wait_ms + slack_ms).max(1);
+        let cap_ms = if self.is_voter { wait_ms + slack_ms } else { u64::MAX };
+        let timeout_ms = self.settings.request_timeout_ms.min(cap_ms).max(1);
 
         let epoch = self.epoch();
         let offset = self.log.end_offset();

@@ -333,3 +333,16 @@ fn a_named_file_is_checked_on_real_brokers() {
     let text = ended.printed();
     assert!(ended.code == Some(1) && text.contains("0 passed, 1 failed"), "{text}");
 }
+
+/// Apache Kafka 4.4 tolerates both delays.
+#[test]
+fn a_delay_to_a_dedicated_controller_fences_no_broker_with_the_timeouts_of_kafka() {
+    for delay in ["400ms", "700ms"] {
+        let commands = format!(
+            "topic create orders --assignment 3:2:1\nlink delay 101 3 {delay}\nrun 30s\n\
+             expect leader orders-0 = 3\nexpect epoch orders-0 = 0"
+        );
+        let ended = check("dedicated-controllers: 1\ntiming: kafka", &commands);
+        assert_eq!(ended.code, Some(0), "{delay}: {}", ended.printed());
+    }
+}
