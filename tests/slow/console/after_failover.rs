@@ -198,3 +198,18 @@ fn the_newest_of_several_losses_is_described_with_its_own_count() {
         ],
     );
 }
+
+#[test]
+fn a_new_broker_repeats_no_earlier_change_of_the_voters() {
+    let mut console = console_after(0, "run 2s\nwipe 2\nstart 2\nrun 20s");
+    let changes = |console: &mut SimulatedConsole| {
+        let view = console.stage.view(&ViewRequest::default());
+        let texts = view.timeline.events.iter().map(|event| event.text.clone());
+        Vec::from_iter(texts.filter(|text| text.contains("voters")))
+    };
+    let after_wipe = changes(&mut console);
+    assert!(!after_wipe.is_empty());
+
+    play(&mut console, "broker add\nrun 2s");
+    assert_eq!(changes(&mut console), after_wipe);
+}
