@@ -43,7 +43,8 @@ pub(super) fn execute_xray_records(
 ) -> CommandResult {
     let image = host.metadata_image();
     let topic = image.and_then(|image| image.topic_ids.get(&*detail.name.topic).copied());
-    let (name, number) = (detail.name.topic.to_string(), detail.name.partition);
+    let name = detail.name.topic.to_string();
+    let number = detail.name.partition;
 
     let mut excerpts = Vec::new();
     for (replica, from) in choose_replicas(detail, offset) {

@@ -255,7 +255,7 @@ fn early_responses_that_aborted_records_explain_are_not_slowed_down() {
 }
 
 #[test]
-fn leaders_take_turns_and_none_waits_before_all_were_asked() {
+fn leaders_are_asked_one_at_a_time_and_none_waits_before_all_were_asked() {
     let mut member = TestMember::with_leaders(3);
     member.consumer.enable_leader_turns();
 

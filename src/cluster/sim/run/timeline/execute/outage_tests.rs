@@ -105,7 +105,8 @@ fn check_story(seed: u64, errors: &mut Vec<String>) -> usize {
     for _ in 0..2 {
         for _ in 0..=random.next_below(2) {
             let broker = 1 + random.next_below(3);
-            let (next, other) = (broker % 3 + 1, (broker + 1) % 3 + 1);
+            let next = broker % 3 + 1;
+            let other = next % 3 + 1;
             let line = match random.next_below(6) {
                 0 => format!("kill {broker}"),
                 1 => format!("stop {broker}"),

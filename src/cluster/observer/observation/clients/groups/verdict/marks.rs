@@ -109,7 +109,8 @@ impl Marks {
     /// The rates from the oldest mark to the newest; `None` with fewer than two.
     pub(super) fn rates(&self) -> Option<LagRates> {
         let [newest, previous, oldest] = self.0;
-        let (newest, oldest) = (newest?, oldest.or(previous)?);
+        let newest = newest?;
+        let oldest = oldest.or(previous)?;
 
         let period_ms = newest.at_ms.saturating_sub(oldest.at_ms);
         let rate = |records: i64| Rate::mean(records.try_into().unwrap_or(0), period_ms);

@@ -9,7 +9,7 @@ const ONSET_S: i64 = 720;
 
 /// A group in one second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Seen {
+enum GroupStatus {
     Healthy,
     Grows(Growth),
     Stuck,
@@ -37,7 +37,7 @@ struct Group {
 }
 
 impl Group {
-    fn sample(&mut self, second: i64, samples: &[PartitionSample]) -> Seen {
+    fn sample(&mut self, second: i64, samples: &[PartitionSample]) -> GroupStatus {
         let at_ms = second.unsigned_abs() * 1_000;
         if self.histories.is_empty() {
             self.histories
@@ -56,30 +56,30 @@ impl Group {
 
         let all = &self.histories;
         if let Some(growth) = all.iter().find_map(CommitHistory::growth) {
-            Seen::Grows(growth)
+            GroupStatus::Grows(growth)
         } else if samples[0].has_member && all.iter().any(|one| one.is_stuck(interval_ms, at_ms)) {
-            Seen::Stuck
+            GroupStatus::Stuck
         } else if all.iter().any(|one| one.start_over_period_ms(at_ms).is_some()) {
-            Seen::StartsOver
+            GroupStatus::StartsOver
         } else {
-            Seen::Healthy
+            GroupStatus::Healthy
         }
     }
 
-    fn play(mut self, series: impl Fn(i64) -> Vec<PartitionSample>) -> Vec<Seen> {
+    fn play(mut self, series: impl Fn(i64) -> Vec<PartitionSample>) -> Vec<GroupStatus> {
         (0..LENGTH_S).map(|second| self.sample(second, &series(second))).collect()
     }
 }
 
-fn play(series: impl Fn(i64) -> Vec<PartitionSample>) -> Vec<Seen> {
+fn play(series: impl Fn(i64) -> Vec<PartitionSample>) -> Vec<GroupStatus> {
     Group::default().play(series)
 }
 
 /// The seconds with a finding, which must have no gap.
-fn alarm(seen: &[Seen]) -> Option<Range<i64>> {
-    let first = seen.iter().position(|one| *one != Seen::Healthy)?;
-    let last = seen.iter().rposition(|one| *one != Seen::Healthy)?;
-    let gap = seen[first..last].iter().position(|one| *one == Seen::Healthy);
+fn alarm(seen: &[GroupStatus]) -> Option<Range<i64>> {
+    let first = seen.iter().position(|one| *one != GroupStatus::Healthy)?;
+    let last = seen.iter().rposition(|one| *one != GroupStatus::Healthy)?;
+    let gap = seen[first..last].iter().position(|one| *one == GroupStatus::Healthy);
     assert_eq!(gap, None, "the finding from second {first} to {last} has a gap");
     Some(first as i64..last as i64 + 1)
 }
@@ -132,29 +132,29 @@ const HEALTHY: &[(&str, Series)] = &[
 ];
 
 /// Each with the verdict at the end, and the commit intervals after which it has a finding.
-const SICK: &[(&str, Seen, i64, Series)] = &[
-    ("takes half", Seen::Grows(Growth::Slow), 3, |now, commit| {
+const SICK: &[(&str, GroupStatus, i64, Series)] = &[
+    ("takes half", GroupStatus::Grows(Growth::Slow), 3, |now, commit| {
         vec![at(count(commit, 10, 5), now * 10)]
     }),
-    ("takes four of five", Seen::Grows(Growth::Slow), 3, |now, commit| {
+    ("takes four of five", GroupStatus::Grows(Growth::Slow), 3, |now, commit| {
         vec![at(count(commit, 10, 8), now * 10)]
     }),
-    ("gets a hot partition", Seen::Grows(Growth::Slow), 3, |now, commit| {
+    ("gets a hot partition", GroupStatus::Grows(Growth::Slow), 3, |now, commit| {
         vec![at(commit * 10, count(now, 10, 30)), at(commit * 10, now * 10)]
     }),
-    ("hangs", Seen::Grows(Growth::Stuck), 3, |now, commit| {
+    ("hangs", GroupStatus::Grows(Growth::Stuck), 3, |now, commit| {
         vec![at(count(commit, 10, 0), now * 10)]
     }),
-    ("hangs, and the writes stop", Seen::Stuck, 3, |now, commit| {
+    ("hangs, and the writes stop", GroupStatus::Stuck, 3, |now, commit| {
         vec![at(count(commit, 10, 0), now.min(ONSET_S + 3) * 10)]
     }),
-    ("leaves out one partition", Seen::Stuck, 7, |now, commit| {
+    ("leaves out one partition", GroupStatus::Stuck, 7, |now, commit| {
         vec![at(commit * 10, now * 10), at(0, if now > ONSET_S { 5 } else { 0 })]
     }),
-    ("loses its members", Seen::Grows(Growth::Stuck), 0, |now, commit| {
+    ("loses its members", GroupStatus::Grows(Growth::Stuck), 0, |now, commit| {
         vec![PartitionSample { has_member: now <= ONSET_S, ..at(count(commit, 10, 0), now * 10) }]
     }),
-    ("waits at a transaction", Seen::Grows(Growth::Blocked), 3, |now, commit| {
+    ("waits at a transaction", GroupStatus::Grows(Growth::Blocked), 3, |now, commit| {
         let open_transaction_offset = (now > ONSET_S).then_some(ONSET_S * 10);
         vec![PartitionSample { open_transaction_offset, ..at(count(commit, 10, 0), now * 10) }]
     }),
@@ -162,11 +162,11 @@ const SICK: &[(&str, Seen, i64, Series)] = &[
 
 const INTERVALS_S: [i64; 4] = [1, 5, 30, 180];
 
-fn play_with_interval(series: Series, interval: i64) -> Vec<Seen> {
+fn play_with_interval(series: Series, interval: i64) -> Vec<GroupStatus> {
     let mut seen = play(|second| series(second, second / interval * interval));
     // It takes two commits to know an interval that is longer than the timeout without one.
     if interval > 90 {
-        seen[..=2 * interval as usize].fill(Seen::Healthy);
+        seen[..=2 * interval as usize].fill(GroupStatus::Healthy);
     }
     seen
 }
@@ -176,7 +176,7 @@ fn a_healthy_group_never_has_a_finding() {
     for (name, series) in HEALTHY {
         for interval in INTERVALS_S {
             let seen = play_with_interval(*series, interval);
-            let first = seen.iter().enumerate().find(|(_, one)| **one != Seen::Healthy);
+            let first = seen.iter().enumerate().find(|(_, one)| **one != GroupStatus::Healthy);
             assert_eq!(first, None, "{name}, and commits every {interval} s");
         }
     }
@@ -256,7 +256,7 @@ fn commits_during_a_gap_in_the_samples_show_neither_a_lag_nor_an_interval() {
     let mut group = Group::default();
     for second in (0..=21).chain([320, 650, 980]) {
         let seen = group.sample(second, &[at(second / 5 * 49, second * 10)]);
-        assert!(second < 320 || seen == Seen::Healthy, "{second}: {seen:?}");
+        assert!(second < 320 || seen == GroupStatus::Healthy, "{second}: {seen:?}");
     }
     assert_eq!(group.histories[0].interval_ms(), Some(5_000));
 }
