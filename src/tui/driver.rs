@@ -4,11 +4,13 @@
 //!
 //! Invariant: a frame is due only after a change: at most 30 per second, 10 if only offsets and
 //! rates have changed, 4 for the clock alone, none while the cluster is paused. While the dots of
-//! the scene move, cheaper frames between these make 20 per second.
+//! the scene move, cheaper frames between these make 20 per second. No call waits for a simulated
+//! cluster that computes: its requests are queued (`busy_sim`).
 //!
 //! Not here: waiting, showing a frame, and commands that need a terminal or a file (the front end,
 //! such as `terminal`).
 
+use crate::busy_sim::{BusySim, is_independent_of_cluster, only_reads};
 use crate::commands;
 use crate::dot_animation::{DOT_FRAME_TIME, DotAnimation};
 use crate::draw::{draw_console, draw_for_file};
@@ -19,8 +21,8 @@ use crate::theme::Theme;
 use crate::update::side_effects::with_side_effect;
 use crate::update::{encodings, update};
 use kafkarium_view::{
-    ConsoleBackend, LessonReaderAction, SqlQueryState, TailDirection, TailId, TailUpdate,
-    ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ConsoleBackend, LessonReaderAction, SimProgress, SqlQueryState, TailDirection, TailId,
+    TailUpdate, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -35,6 +37,9 @@ const CLOCK_FRAME_TIME: Duration = Duration::from_millis(250);
 const FLASH_TIME: Duration = Duration::from_millis(600);
 /// How often the console checks the cluster for changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(33);
+/// The message for a command that finds the queue of a simulated cluster full.
+const QUEUE_FULL_ERROR: &str =
+    "Too many commands wait for the simulator, so this one does not run.";
 
 /// Drives a model with the input of a front end and the changes of a cluster.
 pub struct ConsoleModelDriver {
@@ -120,7 +125,7 @@ impl ConsoleModelDriver {
     pub fn draw_frame(&mut self, now: Duration, buffer: &mut Buffer) {
         let model = &self.model;
         let previous = self.animation.take();
-        if self.frame_time <= DOT_FRAME_TIME {
+        if self.frame_time <= DOT_FRAME_TIME && !model.is_waiting_for_sim() {
             self.animation = DotAnimation::start(model, previous.as_ref(), now, buffer);
         }
         if self.animation.is_none() {
@@ -177,8 +182,74 @@ impl ConsoleModelDriver {
         }
     }
 
-    /// Runs a command of the console. An immediate result goes back to the console.
+    /// Keeps a simulated cluster from computing until the backend's `release`. Returns false, and
+    /// notes its progress, if it is busy.
+    fn try_hold(&mut self, backend: &mut impl ConsoleBackend) -> bool {
+        let Err(progress) = backend.try_hold() else { return true };
+        self.model.busy_sim.get_or_insert_with(|| BusySim::new(progress)).progress = progress;
+        self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
+        false
+    }
+
+    /// Reads from the cluster; `None` while a simulated one is busy.
+    fn read<B: ConsoleBackend, T>(
+        &mut self,
+        backend: &mut B,
+        read: impl FnOnce(&Self, &mut B) -> T,
+    ) -> Option<T> {
+        if !self.try_hold(backend) {
+            return None;
+        }
+        let result = read(self, backend);
+        backend.release();
+        Some(result)
+    }
+
+    /// Runs a command of the console, or queues it while a simulated cluster is busy. An immediate
+    /// result goes back to the console.
     fn execute_command(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Msg> {
+        if is_independent_of_cluster(&cmd) {
+            self.outbox.push(cmd);
+            return None;
+        }
+        if !self.model.is_waiting_for_sim() && self.try_hold(backend) {
+            let result = self.execute_while_held(backend, cmd);
+            backend.release();
+            return result;
+        }
+
+        let is_refused = self.model.busy_sim.as_mut()?.enqueue(cmd).is_err();
+        is_refused.then(|| notice_from_result(Err(QUEUE_FULL_ERROR.to_owned())))
+    }
+
+    /// Runs the requests that have waited for a simulated cluster, up to the first that can keep it
+    /// busy again.
+    fn run_queued(&mut self, backend: &mut impl ConsoleBackend) {
+        if !self.model.is_waiting_for_sim() || !self.refresh_view(backend) {
+            return;
+        }
+        self.pending_change = ViewChangeLevel::State;
+        let Some(BusySim { progress, mut queued }) = self.model.busy_sim.take() else { return };
+
+        while let Some(cmd) = queued.pop_front() {
+            let is_last = !only_reads(&cmd);
+            if let Some(msg) = self.execute_command(backend, cmd) {
+                self.dispatch_message(backend, msg);
+            }
+            if is_last || self.model.is_waiting_for_sim() {
+                break;
+            }
+        }
+
+        // What has followed from a request stays ahead of the later ones.
+        if !queued.is_empty() {
+            let ended = SimProgress { is_command: false, ..progress };
+            let busy = self.model.busy_sim.get_or_insert_with(|| BusySim::new(ended));
+            busy.queued.append(&mut queued);
+        }
+    }
+
+    fn execute_while_held(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Msg> {
         match &cmd {
             // The tail reads the cluster that the user leaves.
             Cmd::Lesson(LessonReaderAction::Open(_) | LessonReaderAction::Leave) => {
@@ -186,8 +257,8 @@ impl ConsoleModelDriver {
             }
             Cmd::Submit(_) => {
                 self.outbox.push(cmd.clone());
-                // A simulated cluster runs the line at once, so a key that is typed ahead needs a
-                // new view, for example to find the next event.
+                // A key that is typed ahead needs the view of a simulated cluster after this line,
+                // for example to find the next event.
                 if self.model.view.host.world.is_some() {
                     self.last_request = None;
                 }
@@ -215,13 +286,17 @@ impl ConsoleModelDriver {
             self.apply_input(backend, key, now);
         }
 
-        for reply in backend.take_replies() {
+        for reply in self.read(backend, |_, backend| backend.take_replies()).unwrap_or_default() {
             self.pending_change = ViewChangeLevel::State;
             self.dispatch_message(backend, Msg::Reply(reply));
         }
+        self.run_queued(backend);
 
         for direction in TailDirection::BOTH {
-            let Some(batch) = self.tails.poll(backend, &self.model, direction) else { continue };
+            let polled = self.read(backend, |driver, backend| {
+                driver.tails.poll(backend, &driver.model, direction)
+            });
+            let Some(batch) = polled.flatten() else { continue };
             if !batch.records.is_empty() || batch.read > 0 || !batch.start_offsets.is_empty() {
                 self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             }
@@ -236,7 +311,8 @@ impl ConsoleModelDriver {
             self.dispatch_message(backend, Msg::Sql(state));
         }
 
-        if let Some((line, reply)) = backend.reader().poll_read_only_reply() {
+        let polled = self.read(backend, |_, backend| backend.reader().poll_read_only_reply());
+        if let Some((line, reply)) = polled.flatten() {
             self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             self.dispatch_message(backend, Msg::QueryReply(line, reply));
         }
@@ -248,14 +324,17 @@ impl ConsoleModelDriver {
             self.dispatch_message(backend, msg);
         }
 
-        let change = backend.poll_change();
+        let change = self
+            .read(backend, |_, backend| backend.poll_change())
+            .unwrap_or(ViewChangeLevel::Progress);
         if change == ViewChangeLevel::State {
             self.event_at = Some(now);
         }
         self.pending_change = self.pending_change.max(change).max(self.pending_animation(now));
 
         // The model needs other data than the last view has.
-        if self.last_request.as_ref() != Some(&self.model.view_request()) {
+        let needs_view = self.last_request.as_ref() != Some(&self.model.view_request());
+        if needs_view && !self.model.is_waiting_for_sim() {
             self.pending_change = ViewChangeLevel::State;
         }
 
@@ -284,18 +363,22 @@ impl ConsoleModelDriver {
         }
     }
 
-    /// Gets the view for the next frame.
-    pub fn refresh_view(&mut self, backend: &mut impl ConsoleBackend) {
+    /// Gets the view for the next frame. Returns false if a simulated cluster is busy, so that the
+    /// last view stays.
+    pub fn refresh_view(&mut self, backend: &mut impl ConsoleBackend) -> bool {
         // A view can move the window, which needs another view: two are always enough.
         for _ in 0..2 {
             let request = self.model.view_request();
-            let view = backend.view(&request);
+            let Some(view) = self.read(backend, |_, backend| backend.view(&request)) else {
+                return false;
+            };
             self.last_request = Some(request);
             self.dispatch_message(backend, Msg::View(view));
             if self.last_request.as_ref() == Some(&self.model.view_request()) {
                 break;
             }
         }
+        true
     }
 
     /// The front end has shown a frame.
@@ -365,15 +448,12 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
         }
         Cmd::Produce(draft) => Some(Msg::WriteStarted(backend.produce(&draft), Box::new(draft))),
 
-        Cmd::RequestForecast(line) => {
-            let mut effect = backend.predict_effect(&line);
-            let undo = backend.inverse_command(&line);
-            let preview = backend.preview_deletion(&line);
-            if let Some(preview) = preview.as_ref().filter(|preview| !preview.effect.is_empty()) {
-                effect = Some(with_side_effect(effect, &preview.effect));
-            }
-            Some(Msg::Forecast(CommandEffectPreview { line, effect, undo, preview }))
+        Cmd::RequestForecast(line) => Some(Msg::Forecast(forecast(backend, line))),
+        Cmd::RequestKeyForecast(command) => {
+            let forecast = forecast(backend, command.line.clone());
+            Some(Msg::KeyForecast(command, forecast))
         }
+        Cmd::RepeatClockKey(key) => Some(Msg::ClockKey(key)),
         Cmd::CheckSideEffect(change) => {
             let preview = backend.preview_deletion(&change.line);
             Some(Msg::SideEffect(change, preview.filter(|preview| !preview.effect.is_empty())))
@@ -428,6 +508,17 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
 
         other => return CmdDispatchOutcome::Unhandled(other),
     })
+}
+
+/// The effect that the cluster predicts for a line.
+fn forecast(backend: &impl ConsoleBackend, line: String) -> CommandEffectPreview {
+    let mut effect = backend.predict_effect(&line);
+    let undo = backend.inverse_command(&line);
+    let preview = backend.preview_deletion(&line);
+    if let Some(preview) = preview.as_ref().filter(|preview| !preview.effect.is_empty()) {
+        effect = Some(with_side_effect(effect, &preview.effect));
+    }
+    CommandEffectPreview { line, effect, undo, preview }
 }
 
 /// A message with the result, or with the reason of a failure.

@@ -7,9 +7,12 @@
 //! Invariants: the tabs are the same on every screen of one width, and the place of `? more` shows
 //! the open one if it has none. Active faults are shown at every width.
 
+use super::busy_sim::BusySim;
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;
-use super::numbers::{format_cluster_time, format_count, format_whole_seconds, pluralize};
+use super::numbers::{
+    format_cluster_time, format_count, format_simulated_time, format_whole_seconds, pluralize,
+};
 use super::pen::{KEY_GAP, Pen, StyledText, styled, styled_width, width};
 use super::regions::Target;
 use super::screen::Screen;
@@ -30,6 +33,9 @@ struct ScreenTab {
 
 /// The text and the colour of the badge that shows whether time passes.
 fn clock_badge(model: &Model, view: &ClusterView) -> (String, ColorRole) {
+    if model.busy_sim.as_ref().is_some_and(BusySim::is_announced) {
+        return (format!(" {} COMPUTING ", glyphs::ALIVE), ColorRole::Lead);
+    }
     if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
         return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
     }
@@ -69,7 +75,7 @@ fn clock_badge(model: &Model, view: &ClusterView) -> (String, ColorRole) {
 }
 
 /// The time at the right end.
-fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
+fn format_header_time(model: &Model, view: &ClusterView, frame: ScreenLayout) -> String {
     // The tabs are of more use than the time of day.
     let is_crowded = frame.width == WidthBreakpoint::Narrow && frame.tabs == frame.header;
     if is_crowded && view.host.world.is_none() && !view.is_past() {
@@ -80,6 +86,10 @@ fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
         None if frame.width >= WidthBreakpoint::Full => 3,
         None => 1,
     };
+    if let Some(busy) = &model.busy_sim {
+        // The view can still be that of a real cluster, while an incident opens.
+        return format!(" {} ", format_simulated_time(busy.progress.at_ms, decimals));
+    }
     let time = format_cluster_time(view, view.at_ms, decimals);
     if view.host.world.is_some() {
         return format!(" {time} ");
@@ -114,7 +124,8 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
             attached::access_mode_badge(view, &model.theme, frame),
         ]
         .concat();
-        let time = width(&format_header_time(view, frame)) + width(&clock_badge(model, view).0);
+        let time =
+            width(&format_header_time(model, view, frame)) + width(&clock_badge(model, view).0);
         available = available.saturating_sub(time + styled_width(&badges) + 1);
     }
 
@@ -182,7 +193,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     }
 
     let (chip, role) = clock_badge(model, view);
-    let time = format_header_time(view, frame);
+    let time = format_header_time(model, view, frame);
     let end = frame.area.right();
     let mut right = pen.draw_text_right(at, end, y, &time, theme.bold(ColorRole::Text));
     right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);

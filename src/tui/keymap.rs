@@ -12,7 +12,7 @@ use super::key_binding::{
     HelpSection, KeyAction, KeyBinding, KeyBindingRequirement, help_only_binding, key_binding,
 };
 use super::list::{SelectionMove, input};
-use super::msg::Cmd;
+use super::msg::{ClockKey, Cmd};
 use super::screen::Screen;
 use super::screens::ScreenSpec;
 use super::update::{actions, changes, time};
@@ -69,9 +69,11 @@ const SHARED: &[KeyBinding] = &[
         .in_help_section(HelpSection::Unlisted),
     key_binding("Ctrl-P", "every command", |model| actions::open_palette(model, ""))
         .in_help_section(HelpSection::Unlisted),
-    clock_binding("Space", "pause, run", KeyBindingRequirement::Pause, time::toggle_pause)
-        .with_commands(&["pause", "run"])
-        .ignoring_min_size(),
+    clock_binding("Space", "pause, run", KeyBindingRequirement::Pause, |model| {
+        time::on_clock_key(model, ClockKey::TogglePause)
+    })
+    .with_commands(&["pause", "run"])
+    .ignoring_min_size(),
     clock_binding(".", "a step forward", KeyBindingRequirement::Frames, time::step_forward)
         .with_commands(&["step"]),
     clock_binding(",", "a step back", KeyBindingRequirement::Frames, time::step_back),
@@ -86,19 +88,19 @@ const SHARED: &[KeyBinding] = &[
     )
     .with_commands(&["branch"]),
     clock_binding("{", "previous event", KeyBindingRequirement::Nothing, |model| {
-        time::go_to_adjacent_event(model, false)
+        time::on_clock_key(model, ClockKey::AdjacentEvent { is_forward: false })
     }),
     clock_binding("}", "next event", KeyBindingRequirement::Nothing, |model| {
-        time::go_to_adjacent_event(model, true)
+        time::on_clock_key(model, ClockKey::AdjacentEvent { is_forward: true })
     }),
     clock_binding("-", "slower", KeyBindingRequirement::Slow, |model| {
-        time::change_speed(model, false)
+        time::on_clock_key(model, ClockKey::Speed { is_faster: false })
     }),
     clock_binding("=", "faster", KeyBindingRequirement::Slow, |model| {
-        time::change_speed(model, true)
+        time::on_clock_key(model, ClockKey::Speed { is_faster: true })
     }),
     clock_binding("+", "faster", KeyBindingRequirement::Slow, |model| {
-        time::change_speed(model, true)
+        time::on_clock_key(model, ClockKey::Speed { is_faster: true })
     })
     .in_help_section(HelpSection::Unlisted),
     clock_binding(

@@ -16,6 +16,7 @@
 #![cfg_attr(target_family = "wasm", allow(dead_code))]
 
 mod attached;
+mod busy_sim;
 pub mod commands;
 mod dot_animation;
 pub mod draw;

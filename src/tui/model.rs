@@ -4,6 +4,7 @@
 //! that opens a console sets its options, its first view and the terminal's colours directly. It
 //! stores the names of selected items, never their positions.
 
+use super::busy_sim::BusySim;
 use super::headline;
 use super::headline::sentence::HeadlineSeverity;
 use super::layout::{HeightBreakpoint, ScreenLayout, TimelineHeight};
@@ -92,8 +93,8 @@ pub struct Model {
     pub pending_confirm: Option<PendingKeyConfirm>,
     /// The effect of `K`, which that row shows otherwise.
     pub kill_preview: KillPreview,
-    /// The change whose effect was requested.
-    pub pending_change: Option<PendingChange>,
+    /// The simulated cluster computes, or has yet to take the requests that were made meanwhile.
+    pub(crate) busy_sim: Option<BusySim>,
     /// The id of the last prompt for the cluster's name that has opened a dialog.
     pub last_fault_prompt: Option<u64>,
     /// The newest event that was checked for messages.
@@ -146,16 +147,6 @@ pub struct PressedKeyLabel {
     pub help: &'static str,
     /// Since when it is shown, in real time.
     pub since_ms: u64,
-}
-
-/// A command that waits for the forecast of its effect.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PendingChange {
-    pub line: String,
-    /// The key that runs it.
-    pub key: &'static str,
-    /// It runs as soon as the forecast shows that it is not severe.
-    pub runs_unless_severe: bool,
 }
 
 /// A command whose effect is shown above the key bar: it runs if its key is pressed again.
@@ -312,6 +303,17 @@ impl Model {
     /// How many rows of a list a view has: more than any list can show.
     pub(crate) fn window_rows(&self) -> usize {
         usize::from(self.area.height.max(16))
+    }
+
+    /// Whether a simulated cluster computes, or has yet to take requests.
+    pub fn is_waiting_for_sim(&self) -> bool {
+        self.busy_sim.is_some()
+    }
+
+    /// Whether a simulated cluster has commands to finish, which make predicted effects out of
+    /// date.
+    pub(crate) fn is_sim_changing(&self) -> bool {
+        self.busy_sim.as_ref().is_some_and(BusySim::is_changing)
     }
 
     /// Whether letters are text for a filter or another field of the screen.

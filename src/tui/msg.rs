@@ -34,6 +34,10 @@ pub enum Msg {
     WriteStarted(SubmittedCommandId, Box<ProduceFormInput>),
     /// The response to [`Cmd::RequestForecast`].
     Forecast(CommandEffectPreview),
+    /// The response to [`Cmd::RequestKeyForecast`].
+    KeyForecast(KeyCommand, CommandEffectPreview),
+    /// The response to [`Cmd::RepeatClockKey`].
+    ClockKey(ClockKey),
     /// The response to [`Cmd::CheckSideEffect`]; without a preview, the change has none.
     SideEffect(UncheckedChange, Option<DeleteCommandPreview>),
     /// The response to [`Cmd::Complete`].
@@ -83,6 +87,25 @@ pub struct CommandEffectPreview {
     pub preview: Option<DeleteCommandPreview>,
 }
 
+/// The command of a key, which waits for the forecast of its effect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeyCommand {
+    pub line: String,
+    /// The key that runs it.
+    pub key: &'static str,
+    /// It runs as soon as the forecast shows that it is not severe.
+    pub runs_unless_severe: bool,
+}
+
+/// A key of the clock whose command depends on the result of the commands before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClockKey {
+    TogglePause,
+    Speed { is_faster: bool },
+    AdjacentEvent { is_forward: bool },
+    Present,
+}
+
 /// A change of an attached cluster whose effect on other users is not known yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UncheckedChange {
@@ -109,6 +132,10 @@ pub enum Cmd {
     Produce(ProduceFormInput),
     /// Request the effect of this line.
     RequestForecast(String),
+    /// Request the effect of a key's command, to show it or to run the command.
+    RequestKeyForecast(KeyCommand),
+    /// Return this key when a simulated cluster has finished the commands before it.
+    RepeatClockKey(ClockKey),
     /// Ask an attached cluster what a change does to its other users.
     CheckSideEffect(UncheckedChange),
     /// Request the possible values for the end of this line.

@@ -149,15 +149,20 @@ pub(crate) fn pluralize(count: u64, one: &str) -> String {
 /// A cluster time for the user: a time of day, or in a simulated cluster the time since its start.
 pub(crate) fn format_cluster_time(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
     if view.host.world.is_some() {
-        let thousandths = format!("{:03}", at_ms % 1_000);
-        return match decimals {
-            0 => format!("T {} s", at_ms / 1_000),
-            decimals => format!("T {}.{} s", at_ms / 1_000, &thousandths[..decimals.min(3)]),
-        };
+        return format_simulated_time(at_ms, decimals);
     }
     // The present continues while time is paused.
     let wall_ms = if at_ms == view.at_ms { view.wall_ms } else { view.to_wall_ms(at_ms) };
     format_date_and_time(view, wall_ms, decimals)
+}
+
+/// A time of a simulated cluster: `T 12.3 s`.
+pub(crate) fn format_simulated_time(at_ms: u64, decimals: usize) -> String {
+    let thousandths = format!("{:03}", at_ms % 1_000);
+    match decimals {
+        0 => format!("T {} s", at_ms / 1_000),
+        decimals => format!("T {}.{} s", at_ms / 1_000, &thousandths[..decimals.min(3)]),
+    }
 }
 
 /// The time of an event, or the two observations from outside between which it happened.

@@ -14,35 +14,71 @@ use std::time::Duration;
 /// with the cluster's output, or the reason of a failure.
 pub type LessonReplayFn = fn(&str, &str) -> Result<String, String>;
 
-/// A lesson that takes longer, in cluster time, is not played before it is saved, because that
-/// would block the console.
+/// A lesson that takes longer, in cluster time, is not played for its output, because a pipe and
+/// the page wait for that.
 const REPLAY_MAX: Duration = Duration::from_secs(300);
 
-/// The text of the lesson, and the message for the user after it is written to the file `shown`.
-///
-/// # Errors
-/// A sentence: there was no command, or the cluster does not show them.
-pub fn lesson_text_and_message(
-    backend: &impl ConsoleBackend,
-    replay: LessonReplayFn,
-    name: &str,
-    shown: &str,
-) -> Result<(String, String), String> {
-    let history = backend.command_history()?;
-    let draft = kafkarium_lessons::lesson_from_history(&history, name)?;
-    let file = quote_word(shown);
-    Ok(match history.seed {
-        None => (draft, format!("Wrote {shown}; kafkarium play {file} --live plays it.")),
-        Some(_) if kafkarium_lessons::lesson_duration(&history) > REPLAY_MAX => {
-            (draft, format!("Wrote {shown}; kafkarium play {file} --update adds the output."))
+/// The latest commands as a lesson, without their output.
+#[derive(Debug, Clone)]
+pub struct LessonDraft {
+    /// The name of its file, as the user sees it.
+    file_name: String,
+    pub text: String,
+    is_simulated: bool,
+    /// Whether [`LessonDraft::complete`] plays it.
+    pub(crate) needs_replay: bool,
+}
+
+impl LessonDraft {
+    /// The lesson with this name, for the file `file_name`.
+    ///
+    /// # Errors
+    /// A sentence: there was no command, or the cluster does not show them.
+    pub fn new(
+        backend: &impl ConsoleBackend,
+        name: &str,
+        file_name: &str,
+    ) -> Result<LessonDraft, String> {
+        let history = backend.command_history()?;
+        let is_simulated = history.seed.is_some();
+        Ok(LessonDraft {
+            file_name: file_name.to_owned(),
+            text: kafkarium_lessons::lesson_from_history(&history, name)?,
+            is_simulated,
+            needs_replay: is_simulated
+                && kafkarium_lessons::lesson_duration(&history) <= REPLAY_MAX,
+        })
+    }
+
+    /// The message for the user after the draft is written, if no output follows.
+    pub(crate) fn message(&self) -> String {
+        let shown = &self.file_name;
+        let file = quote_word(shown);
+        if self.is_simulated {
+            format!("Wrote {shown}; kafkarium play {file} --update adds the output.")
+        } else {
+            format!("Wrote {shown}; kafkarium play {file} --live plays it.")
         }
-        Some(_) => match replay(shown, &draft) {
-            Ok(text) => (text, format!("Wrote {shown}; kafkarium play {file} --check passes.")),
+    }
+
+    /// The final text, and the message for the user after it is written. This takes as long as the
+    /// commands did.
+    pub fn complete(&self, replay: LessonReplayFn) -> (String, String) {
+        if !self.needs_replay {
+            return (self.text.clone(), self.message());
+        }
+
+        let shown = &self.file_name;
+        match replay(shown, &self.text) {
+            Ok(text) => {
+                let file = quote_word(shown);
+                (text, format!("Wrote {shown}; kafkarium play {file} --check passes."))
+            }
             // It is saved anyway, and the user can correct it.
             Err(reason) => {
                 let reason = reason.lines().collect::<Vec<_>>().join(" ");
-                (draft, format!("Wrote {shown}, but it plays differently: {reason}"))
+                (self.text.clone(), format!("Wrote {shown}, but it plays differently: {reason}"))
             }
-        },
-    })
+        }
+    }
 }

@@ -86,7 +86,6 @@ pub(crate) fn after_update(model: &mut Model, is_input: bool) {
         model.pending_confirm.take_if(|pending| item.is_named_in(&pending.forecast.line));
         // A dialog that an input has opened is about the new selection already.
         if !is_input {
-            model.pending_change.take_if(|change| item.is_named_in(&change.line));
             end_dialogs_about(model, &item);
         }
     }

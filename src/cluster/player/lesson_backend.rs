@@ -6,6 +6,7 @@
 
 use crate::build_interactive_sim;
 use crate::incident::refusal_in_incident;
+use crate::sim_lesson::{begin_lesson, sim_before_lesson};
 use kafkarium_command::{
     Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, parse_line,
 };
@@ -21,7 +22,8 @@ use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
     ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, ConsoleReader,
     DeleteCommandPreview, LessonReaderAction, LessonView, NewScramCredential,
-    PredictedCommandEffect, SubmittedCommandId, TopicSummary, ViewChangeLevel, ViewRequest,
+    PredictedCommandEffect, SimProgress, SubmittedCommandId, TopicSummary, ViewChangeLevel,
+    ViewRequest,
 };
 use serde_json::Value;
 use std::hash::{BuildHasher, RandomState};
@@ -49,6 +51,9 @@ pub trait LessonSimRunner: ConsoleBackend + Sized {
     /// If the operating system gives no thread.
     fn start(sim: InteractiveSim) -> std::io::Result<Self>;
 
+    /// Changes the simulation, on the thread that advances its time.
+    fn change_sim(&mut self, change: impl FnOnce(&mut InteractiveSim) + Send + 'static);
+
     /// Access for other programs, if it has that.
     fn shared_api(&self) -> Option<Arc<dyn ClusterApi>> {
         None
@@ -62,6 +67,10 @@ impl LessonSimRunner for SimConsoleBackend {
         SimConsoleBackend::open(sim)
     }
 
+    fn change_sim(&mut self, change: impl FnOnce(&mut InteractiveSim) + Send + 'static) {
+        SimConsoleBackend::change_sim(self, change);
+    }
+
     fn shared_api(&self) -> Option<Arc<dyn ClusterApi>> {
         Some(self.api())
     }
@@ -71,6 +80,10 @@ impl LessonSimRunner for SimConsoleBackend {
 impl LessonSimRunner for InteractiveSim {
     fn start(sim: InteractiveSim) -> std::io::Result<InteractiveSim> {
         Ok(sim)
+    }
+
+    fn change_sim(&mut self, change: impl FnOnce(&mut InteractiveSim) + Send + 'static) {
+        change(self);
     }
 }
 
@@ -220,7 +233,12 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
     fn open_builtin(&mut self, name: &str) -> Result<(), String> {
         let seed = self.incident_seed.unwrap_or_else(new_incident_seed);
         let lesson = builtin_with_seed(name, seed)?;
-        self.open_lesson(lesson, false).map_err(|error| error.to_string())
+
+        // The console is open, and has to draw while an incident comes about.
+        let mut runner = L::start(sim_before_lesson(&lesson)).map_err(|error| error.to_string())?;
+        runner.change_sim(|sim| begin_lesson(sim, lesson));
+        self.show_lesson_sim(runner);
+        Ok(())
     }
 
     /// Shows a simulation that has a lesson.
@@ -228,12 +246,15 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
     /// # Errors
     /// If the operating system gives no thread.
     pub fn open_lesson_sim(&mut self, sim: InteractiveSim) -> std::io::Result<()> {
-        let lesson_sim = L::start(sim)?;
+        self.show_lesson_sim(L::start(sim)?);
+        Ok(())
+    }
+
+    fn show_lesson_sim(&mut self, lesson_sim: L) {
         self.base.reader().set_sql_query(None);
         self.switch_api(lesson_sim.shared_api());
         self.lesson_sim = Some(lesson_sim);
         self.has_switched = true;
-        Ok(())
     }
 
     fn active_backend(&self) -> &dyn ConsoleBackend {
@@ -266,6 +287,16 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
 }
 
 impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, L> {
+    fn try_hold(&mut self) -> Result<(), SimProgress> {
+        self.active_backend_mut().try_hold()
+    }
+
+    fn release(&mut self) {
+        // A lesson can have opened since the user's cluster was held.
+        self.base.release();
+        self.active_backend_mut().release();
+    }
+
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.has_switched = false;
         let mut view = self.active_backend_mut().view(request);

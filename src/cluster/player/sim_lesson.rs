@@ -93,18 +93,29 @@ pub struct SimLesson {
 
 /// Creates an interactive simulation that plays a lesson or an incident.
 pub fn build_interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
-    let run = initial_sim_run(&lesson);
-    let seed = lesson.seed;
-    InteractiveSim::with_lesson(run, seed, |timeline| match IncidentPlayer::new(&lesson) {
+    let mut sim = sim_before_lesson(&lesson);
+    begin_lesson(&mut sim, lesson);
+    sim
+}
+
+/// The cluster of a lesson or an incident before its first line.
+pub(crate) fn sim_before_lesson(lesson: &Lesson) -> InteractiveSim {
+    InteractiveSim::new_paused(initial_sim_run(lesson), lesson.seed)
+}
+
+/// Plays a lesson up to its first stop, or an incident up to its symptoms, which takes longer.
+pub(crate) fn begin_lesson(sim: &mut InteractiveSim, lesson: Arc<Lesson>) {
+    sim.open_lesson(|timeline| match IncidentPlayer::new(&lesson) {
         Some(player) => Box::new(SimIncidentSession::open(player, timeline)),
         None => Box::new(SimLesson::open(lesson, timeline)),
-    })
+    });
 }
 
 /// Creates an interactive simulation that plays a lesson, not an incident, and cannot return to
 /// earlier stops. A line `screenshot` runs until the caller continues.
 pub fn build_forward_only_sim(lesson: Arc<Lesson>) -> InteractiveSim {
-    InteractiveSim::with_lesson(initial_sim_run(&lesson), lesson.seed, |timeline| {
+    let mut sim = sim_before_lesson(&lesson);
+    sim.open_lesson(|timeline| {
         Box::new(
             SimLesson {
                 keeps_checkpoints: false,
@@ -113,7 +124,8 @@ pub fn build_forward_only_sim(lesson: Arc<Lesson>) -> InteractiveSim {
             }
             .start(timeline),
         )
-    })
+    });
+    sim
 }
 
 impl SimLesson {

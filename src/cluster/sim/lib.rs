@@ -5,7 +5,7 @@
 //! - `faults/` plans the faults of a seed, and `user_actions.rs` has what a user tries during them.
 //! - `check/` has a file for each rule.
 //! - `run/` takes a seed through its phases. Its timeline executes commands, and goes back in time.
-//! - `interactive/` and `backend.rs` show a run in the console.
+//! - `interactive/` and `backend/` show a run in the console.
 //! - `assessment/` compares what a console shows with what is true.
 //!
 //! Invariant: a run depends on the number and the order of its random draws and scheduled events.
@@ -16,6 +16,7 @@
 
 #[cfg(not(target_family = "wasm"))]
 pub mod assessment;
+#[cfg(not(target_family = "wasm"))]
 pub mod backend;
 mod check;
 mod clients;

@@ -1,8 +1,9 @@
 //! [`ConsoleBackend`]: the console's only access to a cluster, and the data that it exchanges.
 //!
-//! Invariants: a call blocks only while it copies the requested data. Commands and their results
-//! are data: the results arrive later through [`ConsoleBackend::take_replies`] and
-//! [`ConsoleReader::poll_tail`]. A command is a line of the command language, never a method.
+//! Invariants: a call blocks only while it copies the requested data, or on a simulated cluster
+//! without [`ConsoleBackend::try_hold`]. Commands and their results are data: the results arrive
+//! later through [`ConsoleBackend::take_replies`] and [`ConsoleReader::poll_tail`]. A command is a
+//! line of the command language, never a method.
 //!
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
@@ -20,6 +21,19 @@ use std::time::Duration;
 
 /// A cluster as the console sees it: live, simulated or attached.
 pub trait ConsoleBackend {
+    /// Keeps a simulated cluster from computing until [`ConsoleBackend::release`] or the next
+    /// command, so that no call blocks meanwhile. Without this, a call waits for the cluster's
+    /// present work and for the caller's earlier commands.
+    ///
+    /// # Errors
+    /// How far the cluster is, if it computes for more than a moment.
+    fn try_hold(&mut self) -> Result<(), SimProgress> {
+        Ok(())
+    }
+
+    /// Ends a [`ConsoleBackend::try_hold`].
+    fn release(&mut self) {}
+
     /// The cluster as it is now (or at [`ViewRequest::at_ms`]). Called at most 30 times a second.
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView>;
 
@@ -151,6 +165,18 @@ pub trait ConsoleReader {
     fn sql_state(&self) -> Option<SqlQueryState> {
         None
     }
+}
+
+/// The work of a simulated cluster that has not ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SimProgress {
+    /// The simulated time that it has reached, in milliseconds.
+    pub at_ms: u64,
+    /// The real time that it has taken.
+    pub elapsed: Duration,
+    /// Whether it is a command or an action of a lesson's reader, rather than the passing of time
+    /// or the request of a screen.
+    pub is_command: bool,
 }
 
 /// What has changed since the last view, which decides how often to draw.

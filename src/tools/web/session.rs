@@ -34,7 +34,7 @@ use kafkarium_tui::keymap::key_for_name;
 use kafkarium_tui::modal_keys;
 use kafkarium_tui::model::START_NAME;
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::saved_lesson::lesson_text_and_message;
+use kafkarium_tui::saved_lesson::LessonDraft;
 use kafkarium_tui::scene::SceneOptions;
 use kafkarium_tui::screen::Screen;
 use kafkarium_tui::screens::learn::lesson_scene_options;
@@ -570,8 +570,9 @@ impl BrowserSession {
             }
             Cmd::SaveLesson { name, .. } => {
                 let file = format!("{name}.md");
-                match lesson_text_and_message(&self.backend, fill_in_outputs, &name, &file) {
-                    Ok((text, message)) => {
+                match LessonDraft::new(&self.backend, &name, &file) {
+                    Ok(draft) => {
+                        let (text, message) = draft.complete(fill_in_outputs);
                         (PageEffect::Download { name: file, text }, Some(message))
                     }
                     Err(reason) => return Some(Err(reason)),

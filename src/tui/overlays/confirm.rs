@@ -41,6 +41,8 @@ pub struct ConfirmDialog {
     pub typed_name: Option<TypedName>,
     /// Its item has disappeared, so it can only be closed.
     pub is_cancelled: bool,
+    /// The command runs without an answer if its first forecast shows that it is harmless.
+    pub(crate) runs_if_harmless: bool,
     /// When its effect was last requested again, in real time.
     pub(crate) previewed_ms: u64,
     /// The severity of the last effect that the cluster has predicted.
@@ -97,6 +99,7 @@ impl ConfirmDialog {
             cmd,
             typed_name: None,
             is_cancelled: false,
+            runs_if_harmless: false,
             previewed_ms: 0,
             severity: None,
         }

@@ -63,8 +63,9 @@ pub struct Actions {
 pub struct ActionMenu {
     actions: Actions,
     cursor: ListCursor,
-    /// `↵` has shown the effect of the selected entry: the next one runs it.
-    is_effect_shown: bool,
+    /// `↵` has asked for the effect of the selected entry. Once that is shown, the next one runs
+    /// it.
+    is_effect_requested: bool,
     forecast: Option<CommandEffectPreview>,
 }
 
@@ -87,7 +88,7 @@ impl ActionMenu {
         ActionMenu {
             actions,
             cursor: ListCursor::default(),
-            is_effect_shown: false,
+            is_effect_requested: false,
             forecast: None,
         }
     }
@@ -101,7 +102,7 @@ impl ActionMenu {
     }
 
     fn select(&mut self, index: usize) -> Vec<Cmd> {
-        self.is_effect_shown &= index == self.cursor.index;
+        self.is_effect_requested &= index == self.cursor.index;
         self.cursor.index = index;
         self.request_preview()
     }
@@ -119,10 +120,18 @@ impl ActionMenu {
         self.forecast = Some(forecast);
     }
 
+    /// Whether the user has asked for the effect of the selected entry, and the cluster has
+    /// responded.
+    fn is_effect_shown(&self) -> bool {
+        let forecast = self.forecast.as_ref().map(|forecast| &forecast.line);
+        self.is_effect_requested
+            && matches!(&self.selected().cmd, Cmd::Run(line) if Some(line) == forecast)
+    }
+
     pub(crate) fn keys(&self) -> Vec<KeyLabel<'static>> {
         let enter = match self.selected() {
             item if item.is_read_only() => "choose",
-            _ if self.is_effect_shown => "do it",
+            _ if self.is_effect_shown() => "do it",
             _ => "what it would do",
         };
         vec![(ENTER, enter), ("Esc", "close")]
@@ -130,17 +139,18 @@ impl ActionMenu {
 
     /// The selected command, if its effect is shown and the key would run it.
     pub(crate) fn command_confirmed_by(&self, key: &KeyEvent) -> Option<&Cmd> {
-        (key.code == KeyCode::Enter && self.is_effect_shown).then(|| &self.selected().cmd)
+        (key.code == KeyCode::Enter && self.is_effect_shown()).then(|| &self.selected().cmd)
     }
 
     pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         match key.code {
             KeyCode::Esc => DialogResponse::close(),
-            KeyCode::Enter if self.is_effect_shown || self.selected().is_read_only() => {
+            KeyCode::Enter if self.is_effect_shown() || self.selected().is_read_only() => {
                 DialogResponse::close_with(self.selected().cmd.clone())
             }
             KeyCode::Enter => {
-                self.is_effect_shown = true;
+                self.is_effect_requested = true;
+                self.forecast = None;
                 DialogResponse { close: false, cmds: self.request_preview() }
             }
             KeyCode::Char(typed) => {
@@ -179,7 +189,7 @@ impl ActionMenu {
 
         let Cmd::Run(line) = &self.selected().cmd else { return };
         let mut lines = vec![Vec::new()];
-        if self.is_effect_shown {
+        if self.is_effect_shown() {
             lines[0] = vec![
                 styled("press ", theme.fg(ColorRole::Dim)),
                 styled(ENTER, theme.badge_style(ColorRole::Focus)),

@@ -10,7 +10,7 @@
 use super::decoder::TerminalEvent;
 use super::formats::{self, AsciicastVersion};
 use super::recording::{ScreenRecording, TeeStdout, TerminalOutputCapture};
-use super::saving;
+use super::saving::BackgroundSaves;
 use super::{events, scores};
 use crate::draw::downgrade_for_terminal;
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
@@ -317,7 +317,7 @@ struct ConsoleApp {
     started_at: Instant,
     recording: Option<ScreenRecording>,
     asciicast_version: AsciicastVersion,
-    replay: LessonReplayFn,
+    saves: BackgroundSaves,
     quit_flag: Arc<AtomicBool>,
     /// The file for finished lessons. `None`: they are not saved.
     lessons_file: Option<PathBuf>,
@@ -395,7 +395,7 @@ impl ConsoleApp {
             started_at: Instant::now(),
             recording,
             asciicast_version: options.asciicast_version,
-            replay: options.replay,
+            saves: BackgroundSaves::new(options.replay),
             quit_flag: options.quit_flag,
             lessons_file: options.lessons_file,
             saved_scores,
@@ -451,6 +451,10 @@ impl ConsoleApp {
                 continue;
             }
 
+            while let Some(result) = self.saves.poll() {
+                self.driver.dispatch_message(backend, notice_from_result(result));
+                self.driver.request_frame();
+            }
             self.driver.poll_cluster(backend, self.started_at.elapsed());
             if self.run_terminal_commands(backend)? || self.quit_flag.load(Ordering::Acquire) {
                 return Ok(ConsoleExitReason::Quit);
@@ -527,13 +531,9 @@ impl ConsoleApp {
             Cmd::SaveRecording(path) => notice_from_result(
                 backend.export_recording().and_then(|file| write_recording_file(&path, &file)),
             ),
-            Cmd::SaveLesson { name, overwrite } => notice_from_result(saving::save_lesson(
-                backend,
-                self.replay,
-                Path::new(""),
-                &name,
-                overwrite,
-            )),
+            Cmd::SaveLesson { name, overwrite } => {
+                notice_from_result(self.saves.begin(backend, Path::new(""), &name, overwrite))
+            }
             Cmd::SaveQuery { name, sql } => notice_from_result(
                 saved_queries::write(&name, &sql).map(|path| format!("Saved {}", path.display())),
             ),
@@ -543,8 +543,6 @@ impl ConsoleApp {
             }
 
             Cmd::Submit(line) => {
-                // The marker has the time of the key: a simulated cluster may have taken long to
-                // run the line.
                 let sent_ms = self.driver.model.now_ms;
                 self.write_to_recording(|recording, _, _| recording.record_command(sent_ms, &line));
                 return Ok(None);

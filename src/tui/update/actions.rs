@@ -3,6 +3,7 @@
 //! Not here: actions that change the cluster (`changes`) or the time (`time`).
 
 use super::toasts::{reject_if_read_only, show_refusal, show_toast};
+use crate::busy_sim::BusySim;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
 use crate::msg::Cmd;
@@ -55,7 +56,13 @@ pub(crate) fn toggle_presenter(model: &mut Model) -> Vec<Cmd> {
 
 /// Quits, after a confirmation if that loses something.
 pub(crate) fn quit(model: &mut Model) -> Vec<Cmd> {
-    let Some(loses) = model.view.host.quit_loses.clone() else { return vec![Cmd::Quit] };
+    let loses = if model.busy_sim.as_ref().is_some_and(BusySim::has_unwritten_file) {
+        Some("Your file is not written yet, because an earlier command still runs.".to_owned())
+    } else {
+        model.view.host.quit_loses.clone()
+    };
+    let Some(loses) = loses else { return vec![Cmd::Quit] };
+
     if model
         .overlays
         .iter()

@@ -2,11 +2,11 @@
 //! language.
 
 use super::incident::show_lesson_lock;
-use super::kill_preview;
 use super::toasts::{reject_if_read_only, show_refusal};
+use super::{kill_preview, remember_line};
 use crate::key_binding::KeyBinding;
-use crate::model::{Model, PendingChange, PendingKeyConfirm};
-use crate::msg::{Cmd, CommandEffectPreview, UncheckedChange};
+use crate::model::{Model, PendingKeyConfirm};
+use crate::msg::{Cmd, CommandEffectPreview, KeyCommand, UncheckedChange};
 use crate::overlays::Dialog;
 use crate::overlays::confirm::{ConfirmDialog, TypedName};
 use crate::overlays::menu::{ActionMenu, Actions, MenuItem};
@@ -43,7 +43,7 @@ pub(crate) fn expire_pending_confirm(model: &mut Model) -> Option<Cmd> {
         .pending_confirm
         .take_if(|pending| now_ms.saturating_sub(pending.since_ms) >= PREVIEW_TTL_MS)?;
     model.is_in_page.then(|| {
-        let request = request_forecast(model, expired.key, expired.forecast.line.clone(), false);
+        let request = request_forecast(expired.key, expired.forecast.line.clone(), false);
         model.pending_confirm = Some(PendingKeyConfirm { since_ms: now_ms, ..expired });
         request
     })
@@ -148,7 +148,6 @@ pub(crate) fn request_broker_forecast(model: &mut Model) -> Vec<Cmd> {
 /// Forgets the effect for the earlier selection.
 fn forget_forecast(model: &mut Model) {
     model.pending_confirm = None;
-    model.pending_change = None;
     model.kill_preview.pressed_at_ms = None;
     model.selection.is_displaced = false;
 }
@@ -159,7 +158,7 @@ pub(crate) fn request_clicked_broker_forecast(model: &mut Model) -> Vec<Cmd> {
     match selected_broker(model) {
         Some(card) if model.view.host.can.faults && !kill_preview::is_shown(model) => {
             let (key, line) = kill_preview::kill_or_recovery(&card);
-            vec![request_forecast(model, key, line, false)]
+            vec![request_forecast(key, line, false)]
         }
         _ => Vec::new(),
     }
@@ -313,7 +312,7 @@ pub(crate) fn preview_or_run(
 ) -> Vec<Cmd> {
     if std::mem::take(&mut model.selection.is_displaced) {
         show_refusal(model, &format!("The selection has moved, so {key} shows its effect first."));
-        return vec![request_forecast(model, key, line, false)];
+        return vec![request_forecast(key, line, false)];
     }
 
     let shown = model
@@ -323,17 +322,11 @@ pub(crate) fn preview_or_run(
     if shown.is_some_and(|pending| pending.forecast.line == line) {
         return run_after_preview(model, line);
     }
-    vec![request_forecast(model, key, line, !always_preview)]
+    vec![request_forecast(key, line, !always_preview)]
 }
 
-fn request_forecast(
-    model: &mut Model,
-    key: &'static str,
-    line: String,
-    runs_unless_severe: bool,
-) -> Cmd {
-    model.pending_change = Some(PendingChange { line: line.clone(), key, runs_unless_severe });
-    Cmd::RequestForecast(line)
+fn request_forecast(key: &'static str, line: String, runs_unless_severe: bool) -> Cmd {
+    Cmd::RequestKeyForecast(KeyCommand { line, key, runs_unless_severe })
 }
 
 fn is_refused(pending: &PendingKeyConfirm) -> bool {
@@ -361,8 +354,7 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
         Some(Dialog::Menu(menu)) => menu.set_preview(forecast),
         Some(Dialog::Form(form)) => form.set_forecast(forecast),
         Some(Dialog::Confirm(_)) => return on_confirmation_forecast(model, forecast),
-        Some(_) => {}
-        None => return on_key_forecast(model, forecast),
+        Some(_) | None => {}
     }
     Vec::new()
 }
@@ -371,7 +363,6 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
 /// be harmless, and ends if the command was possible and no longer is.
 fn on_confirmation_forecast(model: &mut Model, forecast: CommandEffectPreview) -> Vec<Cmd> {
     let Some(Dialog::Confirm(question)) = model.overlays.last_mut() else { return Vec::new() };
-    let awaited = model.pending_change.take_if(|change| change.line == forecast.line);
     if let (Some(typed_name), Some(preview)) = (&mut question.typed_name, forecast.preview) {
         typed_name.preview = preview;
     }
@@ -380,13 +371,14 @@ fn on_confirmation_forecast(model: &mut Model, forecast: CommandEffectPreview) -
     if !is_its_line || question.is_cancelled {
         return Vec::new();
     }
+    // Only the first forecast counts: a dialog must not close while the user types into it.
+    let runs_if_harmless = std::mem::take(&mut question.runs_if_harmless);
     let Some(effect) = forecast.effect else { return Vec::new() };
 
     let before = question.severity.replace(effect.severity);
     let has_changed = before != question.severity;
     match effect.severity {
-        // Only the first forecast counts: a dialog must not close while the user types into it.
-        CommandEffectSeverity::Harmless if awaited.is_some() => {
+        CommandEffectSeverity::Harmless if runs_if_harmless => {
             model.overlays.pop();
             return vec![Cmd::Submit(forecast.line)];
         }
@@ -403,23 +395,33 @@ fn on_confirmation_forecast(model: &mut Model, forecast: CommandEffectPreview) -
 }
 
 /// Shows the effect that a key has requested, or runs its line if that needs no second press.
-fn on_key_forecast(model: &mut Model, forecast: CommandEffectPreview) -> Vec<Cmd> {
-    let Some(change) = model.pending_change.take_if(|change| change.line == forecast.line) else {
-        return Vec::new();
-    };
-
+pub(crate) fn on_key_forecast(
+    model: &mut Model,
+    command: &KeyCommand,
+    forecast: CommandEffectPreview,
+) -> Vec<Cmd> {
+    kill_preview::on_forecast(model, &forecast);
     let is_severe = forecast
         .effect
         .as_ref()
         .is_some_and(|effect| effect.severity >= CommandEffectSeverity::Severe);
-    if change.runs_unless_severe && !is_severe {
+    if command.runs_unless_severe && !is_severe {
         model.pending_confirm = None;
-        return vec![Cmd::Run(forecast.line)];
+        // `Cmd::Run` would close a prompt that the user has opened since the key.
+        remember_line(model, &forecast.line);
+        return submit_or_confirm(model, &forecast.line);
+    }
+
+    if command.runs_unless_severe && !model.overlays.is_empty() {
+        return show_refusal(
+            model,
+            &format!("`{}` did not run: it needs a second press.", command.line),
+        );
     }
 
     let branches = model.view.host.can.rewind && model.view.is_past();
     model.pending_confirm =
-        Some(PendingKeyConfirm { key: change.key, forecast, since_ms: model.now_ms, branches });
+        Some(PendingKeyConfirm { key: command.key, forecast, since_ms: model.now_ms, branches });
     Vec::new()
 }
 
@@ -566,8 +568,7 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     // The forecast shows whether a new retention deletes records. If not, the question is left out.
     let adds_partitions =
         matches!(command, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
-    model.pending_change = (command.may_expire_records() && !adds_partitions)
-        .then(|| PendingChange { line: line.clone(), key: "D", runs_unless_severe: false });
+    let runs_if_harmless = command.may_expire_records() && !adds_partitions;
 
     let has_name = model.view.host.attached.is_some()
         && (command.is_destructive() || command.may_expire_records());
@@ -603,7 +604,12 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     );
     let kafka_command = if server.is_empty() { String::new() } else { kafka_command };
     let typed_name = has_name.then(TypedName::default);
-    model.overlays.push(Dialog::Confirm(ConfirmDialog { kafka_command, typed_name, ..question }));
+    model.overlays.push(Dialog::Confirm(ConfirmDialog {
+        kafka_command,
+        typed_name,
+        runs_if_harmless,
+        ..question
+    }));
     vec![Cmd::RequestForecast(line.to_string())]
 }
 

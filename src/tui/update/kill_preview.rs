@@ -75,6 +75,9 @@ fn key_and_line(model: &Model) -> Option<(&'static str, String)> {
 
 /// The effect that the row shows.
 pub(crate) fn effect(model: &Model) -> Option<&PendingKeyConfirm> {
+    if model.is_sim_changing() {
+        return None;
+    }
     let (_, line) = key_and_line(model)?;
     model.kill_preview.effect.as_ref().filter(|effect| effect.forecast.line == line)
 }

@@ -81,6 +81,8 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             Vec::new()
         }
         Msg::Forecast(forecast) => changes::on_forecast(model, forecast),
+        Msg::KeyForecast(command, forecast) => changes::on_key_forecast(model, &command, forecast),
+        Msg::ClockKey(key) => time::on_clock_key(model, key),
         Msg::SideEffect(change, preview) => side_effects::on_checked(model, change, preview),
         Msg::Completion { line, completion } => {
             if let Some(Dialog::Palette(palette)) = model.overlays.last_mut() {
@@ -142,8 +144,8 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     }
     cmds.extend(kill_preview::refresh(model));
     cmds.extend(broker::request_if_due(model));
-    if !model.overlays.is_empty() {
-        // Its key would go to the dialog.
+    if !model.overlays.is_empty() || model.is_sim_changing() {
+        // Its key would go to the dialog, or confirm an effect that is out of date.
         model.pending_confirm = None;
     }
     cmds
@@ -206,7 +208,6 @@ fn on_cluster_switched(model: &mut Model) {
     model.toasts.clear();
     model.filter_input = None;
     model.pending_confirm = None;
-    model.pending_change = None;
     model.kill_preview = kill_preview::KillPreview::default();
     model.selection = selection::SelectionTracker::default();
     model.sent_record = None;
@@ -396,15 +397,19 @@ fn run_command_line(model: &mut Model, line: &str) -> Vec<Cmd> {
         model.overlays.pop();
     }
 
+    remember_line(model, line);
+    match command {
+        Some(command) => run_console_command(model, command),
+        None => changes::submit_or_confirm(model, line),
+    }
+}
+
+/// Adds a line to the history of the prompt.
+fn remember_line(model: &mut Model, line: &str) {
     model.history.retain(|old| old != line);
     model.history.push(line.to_string());
     if model.history.len() > HISTORY_LINES_MAX {
         model.history.remove(0);
-    }
-
-    match command {
-        Some(command) => run_console_command(model, command),
-        None => changes::submit_or_confirm(model, line),
     }
 }
 

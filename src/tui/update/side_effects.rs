@@ -33,7 +33,6 @@ pub(super) fn on_checked(
     // Each forecast begins with the side effect, and replaces this text.
     question.predicted_effect = preview.effect;
     let typed_name = Some(TypedName::of(&preview.name));
-    model.pending_change = None;
     model.overlays.push(Dialog::Confirm(ConfirmDialog { typed_name, ..question }));
     vec![Cmd::RequestForecast(line)]
 }

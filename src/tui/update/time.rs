@@ -9,7 +9,7 @@ use super::toasts::show_toast;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::list::SelectionMove;
 use crate::model::{ClusterPane, Model, PlaybackPosition};
-use crate::msg::Cmd;
+use crate::msg::{ClockKey, Cmd};
 use crate::numbers::format_cluster_time;
 use crate::overlays::toast::Toast;
 use crate::screen::Screen;
@@ -41,8 +41,20 @@ const SIM_SPEEDS: [u32; 12] =
 /// The most marks.
 const MARKS_MAX: usize = 32;
 
+/// Handles a key of the clock, as soon as a simulated cluster has finished the commands before it.
+pub(crate) fn on_clock_key(model: &mut Model, key: ClockKey) -> Vec<Cmd> {
+    match key {
+        _ if model.is_waiting_for_sim() => vec![Cmd::RepeatClockKey(key)],
+        ClockKey::TogglePause => toggle_pause(model),
+        ClockKey::Speed { is_faster } => change_speed(model, is_faster),
+        ClockKey::AdjacentEvent { is_forward } => go_to_adjacent_event(model, is_forward),
+        ClockKey::Present if model.view.is_past() => vec![Cmd::Submit(REWIND_TO_END.to_owned())],
+        ClockKey::Present => Vec::new(),
+    }
+}
+
 /// Pauses or resumes time, or plays a recording.
-pub(crate) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
+fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
         toggle_playback(model);
         return Vec::new();
@@ -117,7 +129,7 @@ pub(crate) fn chosen_speed_permille(model: &Model) -> u32 {
 }
 
 /// Changes to the next speed.
-pub(crate) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
+fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
     let now = chosen_speed_permille(model);
     let speeds: &[u32] = match (model.past, model.view.host.world) {
         (Some(_), _) => &PLAYBACK_SPEEDS,
@@ -138,7 +150,7 @@ pub(crate) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
 }
 
 /// Selects the next or previous event, and shows its time if possible.
-pub(crate) fn go_to_adjacent_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
+fn go_to_adjacent_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let can = model.view.host.can;
     if !can.recall {
         if can.rewind {
@@ -168,14 +180,12 @@ pub(crate) fn go_to_present_or_list_end(model: &mut Model) -> Vec<Cmd> {
     let was_on_timeline =
         model.cluster.event.is_some() || model.cluster.pane == ClusterPane::Timeline;
     model.cluster.focus_partitions();
-    if model.view.is_past() {
-        return vec![Cmd::Submit(REWIND_TO_END.to_owned())];
+
+    let mut cmds = on_clock_key(model, ClockKey::Present);
+    if !model.view.is_past() && !was_on_timeline {
+        cmds.extend((model.screen_spec().on_move)(model, SelectionMove::Last));
     }
-    if was_on_timeline {
-        Vec::new()
-    } else {
-        (model.screen_spec().on_move)(model, SelectionMove::Last)
-    }
+    cmds
 }
 
 /// Changes the length of the timeline.
@@ -230,9 +240,8 @@ pub(super) fn drop_cmds_in_past(model: &mut Model, cmds: &mut Vec<Cmd>) {
     if cmds.len() < before {
         reject_change_in_past(model);
     }
-    cmds.retain(|cmd| !matches!(cmd, Cmd::RequestForecast(_)));
+    cmds.retain(|cmd| !matches!(cmd, Cmd::RequestForecast(_) | Cmd::RequestKeyForecast(_)));
     model.pending_confirm = None;
-    model.pending_change = None;
 }
 
 /// Reports that the past cannot be changed.
@@ -279,7 +288,6 @@ pub(crate) fn seek_to(model: &mut Model, at_ms: u64) {
     let speed_permille = model.past.map_or(NORMAL_SPEED, |past| past.speed_permille);
     model.past = Some(PlaybackPosition { at_ms, end_ms, played_at_ms: None, speed_permille });
     model.pending_confirm = None;
-    model.pending_change = None;
 }
 
 fn seek_forward_to(model: &mut Model, at_ms: Option<u64>) {

@@ -5,6 +5,7 @@
 mod access;
 mod accidents;
 mod attached;
+mod busy_sim;
 mod end_to_end;
 mod faults;
 mod groups;

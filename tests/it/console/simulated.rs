@@ -5,7 +5,7 @@ use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::{Model, Screen};
-use kafkarium_tui::msg::{Cmd, CommandEffectPreview, Msg};
+use kafkarium_tui::msg::{Cmd, CommandEffectPreview, KeyCommand, Msg};
 use kafkarium_tui::update::update;
 
 #[test]
@@ -32,8 +32,8 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
     assert_eq!(press(&mut sim.consoles[1], '}').as_deref(), Some("rewind --end"));
     let forecast =
         CommandEffectPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
-    press(&mut sim.consoles[1], 'K');
-    update(&mut sim.consoles[1], Msg::Forecast(forecast));
+    let kill = KeyCommand { line: "kill 1".into(), key: "K", runs_unless_severe: false };
+    update(&mut sim.consoles[1], Msg::KeyForecast(kill, forecast));
     assert!(sim.screens().contains("starts a new history"), "{}", sim.screens());
 }
 

@@ -6,7 +6,6 @@
 //! Not here: the text of a lesson (`lessons`).
 
 use super::{IncidentInput, InteractiveSim, NORMAL_SPEED, SimOrigin};
-use crate::run::SimRun;
 use crate::run::timeline::SimTimeline;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::read_status;
@@ -56,24 +55,19 @@ pub trait SimLessonDriver: Send {
     fn view(&self, now: Instant) -> LessonView;
 }
 
+/// The virtual time after which a round of a lesson can end early.
+const SLICE: Duration = Duration::from_millis(50);
 /// The reply to a change that is not allowed now.
 const LESSON_LOCKED_ERROR: &str = "this cluster belongs to the lesson: `t` on its screen (9) lets \
                                    you change it, until the lesson continues";
 
 impl InteractiveSim {
-    /// A run in which a lesson is read, from its beginning.
-    pub fn with_lesson(
-        run: SimRun,
-        seed: u64,
-        open: impl FnOnce(&mut SimTimeline) -> Box<dyn SimLessonDriver>,
-    ) -> InteractiveSim {
-        let mut sim = InteractiveSim::new_paused(run, seed);
-        let lesson = open(&mut sim.timeline);
+    /// Begins a lesson in a run that is at its beginning. This takes the virtual time up to the
+    /// lesson's first stop.
+    pub fn open_lesson(&mut self, open: impl FnOnce(&mut SimTimeline) -> Box<dyn SimLessonDriver>) {
+        self.lesson = Some(open(&mut self.timeline));
         // A script without text before its first line is already running.
-        sim.is_paused = lesson.should_pause();
-        sim.target_time = sim.timeline.now();
-        sim.lesson = Some(lesson);
-        sim
+        self.follow_lesson();
     }
 
     /// Whether an incident is open that is not solved yet.
@@ -111,6 +105,7 @@ impl InteractiveSim {
         self.record_incident_input(|| IncidentInput::Action(action.clone()));
         let Some(lesson) = &mut self.lesson else { return };
         lesson.handle_action(action, &mut self.timeline);
+        self.is_paused_by_user &= *action == LessonReaderAction::TryOut;
         self.follow_lesson();
     }
 
@@ -135,7 +130,7 @@ impl InteractiveSim {
     /// Sets the clock as the lesson needs it after a change.
     fn follow_lesson(&mut self) {
         if let Some(lesson) = self.lesson.as_ref().filter(|lesson| !lesson.is_suspended()) {
-            self.is_paused = lesson.should_pause();
+            self.is_paused = lesson.should_pause() || self.is_paused_by_user;
         }
         self.target_time = self.timeline.now();
         self.last_view = None;
@@ -171,23 +166,36 @@ impl InteractiveSim {
         }
     }
 
-    /// Advances time as far as the lesson allows; false without a lesson.
-    pub(super) fn advance_lesson(&mut self, real: Duration) -> bool {
-        let permille = self.effective_speed_permille();
-        let Some(lesson) = self.lesson.as_mut().filter(|lesson| !lesson.is_suspended()) else {
-            return false;
-        };
-
-        let nanoseconds = real.as_nanos() * u128::from(permille) / u128::from(NORMAL_SPEED);
-        let passed = Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
+    /// Advances time as far as the lesson allows. Returns whether `should_end` has ended the round
+    /// early; `None` without a lesson.
+    pub(super) fn advance_lesson(
+        &mut self,
+        real: Duration,
+        should_end: &dyn Fn() -> bool,
+    ) -> Option<bool> {
+        let passed = self.virtual_time_in(real);
+        let lesson = self.lesson.as_mut().filter(|lesson| !lesson.is_suspended())?;
         self.target_time = self.target_time.max(self.timeline.now()) + passed;
-        lesson.advance_to(self.target_time, &mut self.timeline);
 
-        if lesson.should_pause() {
-            self.pause_at_current_time();
-            self.last_view = None;
+        // The playback of a command moves the timeline only from one of its states to the next.
+        let mut reached = self.timeline.now();
+        loop {
+            reached = (reached + SLICE).min(self.target_time);
+            lesson.advance_to(reached, &mut self.timeline);
+
+            if lesson.should_pause() {
+                self.pause_at_current_time();
+                self.last_view = None;
+                return Some(false);
+            }
+            if reached == self.target_time {
+                return Some(false);
+            }
+            if should_end() {
+                self.limit_backlog(reached);
+                return Some(true);
+            }
         }
-        true
     }
 
     /// Checks whether a command is allowed during a lesson, and leaves the lesson if the command
@@ -219,7 +227,7 @@ impl InteractiveSim {
         }
 
         lesson.save_state_and_suspend(&self.timeline);
-        if !is_time_travel {
+        if !is_time_travel && !self.is_paused_by_user {
             // Time runs, so that the reader sees the effect.
             self.is_paused = false;
             self.target_time = self.timeline.now();

@@ -46,14 +46,14 @@ impl InteractiveSim {
     }
 
     /// Advances the long run by one round. Returns whether it continues.
-    pub(super) fn advance_long_run(&mut self) -> bool {
+    pub(super) fn advance_long_run(&mut self, should_end: &dyn Fn() -> bool) -> bool {
         let Some(run) = self.long_run.take() else { return false };
 
         if !self.is_paused {
             let mut events = 0;
             let is_behind = self.timeline.run_until(run.end, |_, _| {
                 events += 1;
-                events >= ROUND_EVENTS_MAX
+                events >= ROUND_EVENTS_MAX || should_end()
             });
             if is_behind {
                 self.long_run = Some(run);

@@ -53,6 +53,8 @@ use std::time::Duration;
 
 /// The most events in one round: a few milliseconds of work.
 const ROUND_EVENTS_MAX: u32 = 2_000;
+/// The most real time that a round which has ended early leaves to the next ones.
+const BACKLOG_MAX: Duration = Duration::from_millis(200);
 /// The longest pause after a command, until real time has caught up, in milliseconds.
 const AHEAD_MAX_MS: u64 = 2_000;
 /// The speed of real time, in thousandths.
@@ -75,6 +77,8 @@ pub struct InteractiveSim {
     timeline: SimTimeline,
     seed: u64,
     is_paused: bool,
+    /// Whether the user has asked for the pause, as opposed to a lesson that waits for its reader.
+    is_paused_by_user: bool,
     speed_permille: u32,
     /// Up to when virtual time may advance now.
     target_time: Instant,
@@ -168,6 +172,7 @@ impl InteractiveSim {
             timeline,
             seed,
             is_paused: false,
+            is_paused_by_user: false,
             speed_permille: NORMAL_SPEED,
             last_view: None,
             commands: command_docs(),
@@ -263,27 +268,31 @@ impl InteractiveSim {
     /// Advances virtual time by real time multiplied by the speed. True if more is due than one
     /// round handles.
     pub fn advance(&mut self, real: Duration) -> bool {
+        self.advance_unless(real, &|| false)
+    }
+
+    /// The same, but the round ends early when `should_end` returns true.
+    pub(crate) fn advance_unless(&mut self, real: Duration, should_end: &dyn Fn() -> bool) -> bool {
         self.report_stopped_loads();
         self.advance_lesson_timer(real);
 
         if self.long_run.is_some() {
-            return self.advance_long_run();
+            return self.advance_long_run(should_end);
         }
-        if self.is_paused || self.advance_lesson(real) {
+        if self.is_paused {
             return false;
         }
+        if let Some(is_behind) = self.advance_lesson(real, should_end) {
+            return is_behind;
+        }
 
-        let nanoseconds =
-            real.as_nanos() * u128::from(self.speed_permille) / u128::from(NORMAL_SPEED);
-        self.target_time = self.target_time
-            + Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
-
+        self.target_time = self.target_time + self.virtual_time_in(real);
         let mut events = 0;
         let due = self.target_time;
         let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
         let is_behind = self.timeline.run_until(due, |world, _| {
             events += 1;
-            breakpoints.poll_hit(world) || events >= ROUND_EVENTS_MAX
+            breakpoints.poll_hit(world) || events >= ROUND_EVENTS_MAX || should_end()
         });
 
         if let Some((api, route)) = breakpoints.hit {
@@ -296,14 +305,28 @@ impl InteractiveSim {
             return false;
         }
 
-        if is_behind {
+        if events >= ROUND_EVENTS_MAX {
             // This machine is too slow for the speed: the remaining time is dropped.
             self.target_time = self.timeline.now();
+        } else if is_behind {
+            self.limit_backlog(self.timeline.now());
         } else if self.timeline.phase() == SimPhase::Interactive {
             self.timeline.run_to_time(due.max(self.timeline.now()));
         }
         self.pause_if_finished();
         is_behind
+    }
+
+    /// The virtual time that passes in a real time, at the present speed.
+    fn virtual_time_in(&self, real: Duration) -> Duration {
+        let nanoseconds = real.as_nanos() * u128::from(self.effective_speed_permille())
+            / u128::from(NORMAL_SPEED);
+        Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4))
+    }
+
+    /// Drops the time that is due beyond [`BACKLOG_MAX`], after a round has ended at `reached`.
+    fn limit_backlog(&mut self, reached: Instant) {
+        self.target_time = self.target_time.min(reached + self.virtual_time_in(BACKLOG_MAX));
     }
 
     /// Real time until the next event at this speed; `None` if there is none.
@@ -378,6 +401,7 @@ impl InteractiveSim {
     }
 
     fn set_paused(&mut self, is_paused: bool) -> Reply {
+        self.is_paused_by_user = is_paused;
         if self.is_paused == is_paused {
             return Reply::failed(if is_paused { "paused already" } else { "time runs already" });
         }
@@ -649,7 +673,7 @@ impl InteractiveSim {
         }
     }
 
-    fn next_command_id(&mut self) -> SubmittedCommandId {
+    pub(crate) fn next_command_id(&mut self) -> SubmittedCommandId {
         self.last_id += 1;
         SubmittedCommandId(self.last_id)
     }
@@ -658,14 +682,41 @@ impl InteractiveSim {
         self.replies.push(ConsoleCommandReply::new(id, line.to_owned(), outcome));
     }
 
+    pub(crate) fn push_failure(&mut self, id: SubmittedCommandId, line: &str, reason: &str) {
+        let reason = reason.to_owned();
+        self.push_reply(id, line, ConsoleCommandOutcome::Failed { reason, hint: String::new() });
+    }
+
+    /// Replies to a line with a failure, without running it.
     pub fn reject_command(&mut self, line: &str, reason: &str) -> SubmittedCommandId {
         let id = self.next_command_id();
-        self.push_reply(
-            id,
-            line,
-            ConsoleCommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() },
-        );
+        self.push_failure(id, line, reason);
         id
+    }
+
+    /// Runs a line of the console, and adds its reply. That of a long `run` follows later.
+    pub(crate) fn run_submitted_line(&mut self, id: SubmittedCommandId, line: &str) {
+        match parse_line(line) {
+            Ok(command) if self.begin_long_run(id, line, &command) => {}
+            Ok(command) => {
+                let outcome = self.execute(command).into_console_outcome();
+                self.push_reply(id, line, outcome);
+            }
+            Err(error) => self.push_failure(id, line, &error.to_string()),
+        }
+    }
+
+    /// Sends the records of a form, and adds the reply.
+    pub(crate) fn run_produce_form(&mut self, id: SubmittedCommandId, draft: &ProduceFormInput) {
+        let command = Command::Produce(ProduceOrStopCommand::Records(
+            ProduceRecordsCommandArgs::from_form(draft),
+        ));
+        let line = command.to_string();
+
+        let reply = self.execute(command);
+        let sent_record = sent_record_of(&reply);
+        let outcome = reply.into_console_outcome();
+        self.replies.push(ConsoleCommandReply { id, line, outcome, sent_record });
     }
 
     fn observer(&self) -> &Observer {
@@ -807,14 +858,7 @@ impl ConsoleBackend for InteractiveSim {
 
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         let id = self.next_command_id();
-        let outcome = match parse_line(line) {
-            Ok(command) if self.begin_long_run(id, line, &command) => return id,
-            Ok(command) => self.execute(command).into_console_outcome(),
-            Err(error) => {
-                ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() }
-            }
-        };
-        self.push_reply(id, line, outcome);
+        self.run_submitted_line(id, line);
         id
     }
 
@@ -858,15 +902,7 @@ impl ConsoleBackend for InteractiveSim {
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         let id = self.next_command_id();
-        let command = Command::Produce(ProduceOrStopCommand::Records(
-            ProduceRecordsCommandArgs::from_form(draft),
-        ));
-        let line = command.to_string();
-
-        let reply = self.execute(command);
-        let sent_record = sent_record_of(&reply);
-        let outcome = reply.into_console_outcome();
-        self.replies.push(ConsoleCommandReply { id, line, outcome, sent_record });
+        self.run_produce_form(id, draft);
         id
     }
 

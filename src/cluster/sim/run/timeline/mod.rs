@@ -317,15 +317,25 @@ impl SimTimeline {
         self.latest_step = self.latest_step.max(self.steps);
     }
 
-    /// Returns to the latest moment: repeats the steps up to then, and no others of the same
-    /// moment.
+    /// Returns to the latest moment: repeats the steps from the last checkpoint up to then, and no
+    /// others of the same moment.
     pub(crate) fn go_to_latest(&mut self) {
         let end = self.latest_time;
         let step = self.latest_step;
+        self.skip_to_checkpoint(end);
         self.advance_to_step(step);
         while self.replay_commands(Some(end)).is_some() {}
         if self.phase() == SimPhase::Interactive {
             self.run.world.advance_to(end.max(self.now()));
+        }
+    }
+
+    /// Restores the newest checkpoint between the present and a later moment, if there is one.
+    fn skip_to_checkpoint(&mut self, end: Instant) {
+        let is_reached = |checkpoint: &SimCheckpoint| checkpoint.now() <= end;
+        let newest = self.checkpoints.iter().rfind(|checkpoint| is_reached(checkpoint));
+        if newest.is_some_and(|checkpoint| checkpoint.steps > self.steps) {
+            self.restore_newest_checkpoint(is_reached);
         }
     }
 
@@ -487,6 +497,7 @@ impl SimTimeline {
     /// leads to that limit.
     pub fn go_to_time(&mut self, at: Instant) {
         if at >= self.now() {
+            self.skip_to_checkpoint(at);
             self.run_to_time(at);
             return;
         }
@@ -735,6 +746,7 @@ mod tests {
     use super::*;
     use crate::run::SimOptions;
     use kafkarium_command::parse_line;
+    use std::cell::Cell;
 
     fn at(ms: u64) -> Instant {
         Instant::from_millis(ms)
@@ -761,6 +773,36 @@ mod tests {
         timeline.go_to_time(at(9_000));
         assert!(!timeline.is_in_the_past());
         assert_eq!((timeline.branch_count(), timeline.first_violation()), (0, None));
+    }
+
+    #[test]
+    fn going_forward_repeats_only_the_steps_after_the_last_checkpoint() {
+        thread_local! {
+            static EARLIEST: Cell<Option<Instant>> = const { Cell::new(None) };
+        }
+        let state = |timeline: &SimTimeline| {
+            (timeline.now(), timeline.step_count(), timeline.world().trace.hash())
+        };
+
+        let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
+        timeline.run_to_time(at(2_000));
+        assert!(execute_line(&mut timeline, "kill 3").is_success());
+        timeline.run_to_time(at(6_500));
+        let middle = state(&timeline);
+        timeline.run_to_time(at(9_500));
+        assert!(execute_line(&mut timeline, "start 3").is_success());
+        let latest = state(&timeline);
+        timeline.on_progress = |now| EARLIEST.set(EARLIEST.get().or(Some(now)));
+
+        timeline.go_to_time(at(1_000));
+        EARLIEST.set(None);
+        timeline.go_to_time(middle.0);
+        assert_eq!(state(&timeline), middle);
+        assert!(EARLIEST.take().is_none_or(|earliest| earliest > at(5_000)));
+
+        timeline.go_to_latest();
+        assert_eq!((state(&timeline), timeline.is_in_the_past()), (latest, false));
+        assert!(EARLIEST.take().is_none_or(|earliest| earliest > at(8_000)));
     }
 
     #[test]
