@@ -145,8 +145,9 @@ fn observers_find_the_next_leader_while_the_last_one_is_unreachable() {
         world.leader().is_some_and(|leader| leader != old)
     });
     let new = world.leader();
-    // One request to the dead voter may be pending. The next goes to another.
-    world.run_until(300, "all know it", |world| {
+    // One request to the dead voter may be pending, for the request timeout of 300 ms. The next
+    // goes to another, well within the session that the new controller grants.
+    world.run_until(400, "all know it", |world| {
         other_brokers(world, old).iter().all(|id| world.quorum(*id).leader() == new)
     });
 }
