@@ -3,7 +3,7 @@
 
 use crate::support::console::simulated::SimulatedConsole;
 use crate::support::console::theme;
-use kafkarium_command::ConsoleCommandOutcome;
+use kafkarium_command::{ConsoleCommandOutcome, Reply};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::ThemeName;
@@ -42,7 +42,10 @@ fn a_word_goes_to_the_new_topic_as_a_value() {
         let read = console.stage.execute(
             format!("consume {topic} --from earliest --max 1").parse().expect("a command"),
         );
-        assert!(format!("{read:?}").contains(r#""value": String("hello")"#), "{read:?}");
+        assert!(
+            matches!(&read, Reply::Done { data, .. } if data[0]["value"] == "hello"),
+            "{read:?}"
+        );
     }
 }
 
