@@ -119,6 +119,10 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
 
     if attached::draw_no_data_page(pen, model, view, frame.body) {
         // The cluster has no data for this screen.
+    } else if model.is_screen_waiting_for_sim() {
+        // The screen would take its missing data for an empty cluster.
+        let text = "This screen appears when the simulator has finished.";
+        pen.draw_centered_lines(frame.body, [(text, pen.theme.fg(ColorRole::Dim))]);
     } else if model.shows_plain_page() {
         (model.screen_spec().draw)(pen, model, view, frame);
     } else if model.shows_welcome_page() {

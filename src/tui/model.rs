@@ -95,6 +95,8 @@ pub struct Model {
     pub kill_preview: KillPreview,
     /// The simulated cluster computes, or has yet to take the requests that were made meanwhile.
     pub(crate) busy_sim: Option<BusySim>,
+    /// The name of the screen that the view has the data for.
+    pub(crate) view_screen_name: &'static str,
     /// The id of the last prompt for the cluster's name that has opened a dialog.
     pub last_fault_prompt: Option<u64>,
     /// The newest event that was checked for messages.
@@ -308,6 +310,11 @@ impl Model {
     /// Whether a simulated cluster computes, or has yet to take requests.
     pub fn is_waiting_for_sim(&self) -> bool {
         self.busy_sim.is_some()
+    }
+
+    /// Whether the user has opened the screen after the last view of a busy simulated cluster.
+    pub(crate) fn is_screen_waiting_for_sim(&self) -> bool {
+        self.is_waiting_for_sim() && self.screen_spec().name != self.view_screen_name
     }
 
     /// Whether a simulated cluster has commands to finish, which make predicted effects out of

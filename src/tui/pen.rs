@@ -495,7 +495,11 @@ impl<'a> Pen<'a> {
     }
 
     /// Writes lines in the middle of an area, with a blank row between them.
-    pub(crate) fn draw_centered_lines(&mut self, area: Rect, lines: [(&str, Style); 3]) {
+    pub(crate) fn draw_centered_lines<const N: usize>(
+        &mut self,
+        area: Rect,
+        lines: [(&str, Style); N],
+    ) {
         for ((text, style), y) in
             lines.into_iter().zip((area.y + area.height.saturating_sub(5) / 2..).step_by(2))
         {

@@ -32,6 +32,7 @@ pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     };
 
     model.view = Arc::clone(&view);
+    model.view_screen_name = model.screen_spec().name;
     toast_new_events(model, &view);
     super::changes::open_fault_prompt(model);
 

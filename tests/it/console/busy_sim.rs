@@ -79,11 +79,12 @@ fn keys_are_drawn_meanwhile_and_commands_follow_in_their_order() {
     let mut console = open_console();
     let running = begin_long_command(&mut console, "run 1s");
 
-    for tab in "1234567890".chars() {
+    for tab in "234567890".chars() {
         console.press(KeyCode::Char(tab));
-        assert_shows(&screen(&console), &["COMPUTING"]);
+        assert_shows(&screen(&console), &["COMPUTING", "when the simulator has finished"]);
     }
     console.keys("1");
+    assert_shows(&screen(&console), &["COMPUTING", "pay-0"]);
     run_line(&mut console, "kill 3");
     run_line(&mut console, "start 3");
     // Each of these depends on the result of the one before it.
