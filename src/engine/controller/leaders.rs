@@ -114,9 +114,7 @@ impl LeaderAndIsrSweep {
                 self.resume_at,
                 |partition| partition.isr.contains(broker),
                 |draft, id, rules| {
-                    draft.change_partition(id, rules, |change| {
-                        change.isr.retain(|member| member != broker)
-                    });
+                    draft.change_partition(id, rules, |change| change.on_broker_fenced(*broker));
                 },
             ),
             BulkPartitionChangeCause::SessionsExpired { brokers, unclean } => draft
@@ -138,7 +136,7 @@ impl LeaderAndIsrSweep {
                 |partition| partition.leader.is_none(),
                 |draft, id, rules| {
                     draft.change_partition(id, rules, |change| {
-                        change.election = LeaderElectionType::InSync
+                        change.on_election_requested(LeaderElectionType::InSync);
                     });
                 },
             ),
@@ -180,24 +178,13 @@ fn remove_expired_from_isr(
                 draft.set_broker_active(*other, other_position > position);
             }
 
-            let Some(before) =
-                draft.partition(id).filter(|before| before.isr.contains(broker)).cloned()
-            else {
+            if !draft.partition(id).is_some_and(|partition| partition.isr.contains(broker)) {
                 continue;
-            };
+            }
             draft.change_partition(id, rules, |change| {
-                change.isr.retain(|member| member != broker);
+                change.on_session_expired(*broker, &removal_order);
                 if unclean.contains(broker) {
-                    change.unclean.push(*broker);
-                }
-
-                let is_whole_isr_expired =
-                    before.isr.iter().all(|member| removal_order.contains(member));
-                if is_whole_isr_expired {
-                    change.left_together.push(*broker);
-                } else {
-                    change.leader_continues =
-                        before.leader.is_some_and(|leader| !removal_order.contains(&leader));
+                    change.on_unclean_shutdown(*broker);
                 }
             });
         }
@@ -251,12 +238,12 @@ fn remove_unclean_broker_replicas(
         }
 
         draft.change_partition(id, rules, |change| {
-            change.isr.retain(|member| *member != broker);
+            change.on_broker_fenced(broker);
             if leaves_elr {
-                change.unclean.push(broker);
+                change.on_unclean_shutdown(broker);
             }
             if is_wiped {
-                change.wiped.push(broker);
+                change.on_disk_replaced(broker);
             }
         });
     })
@@ -287,10 +274,6 @@ pub(super) fn on_broker_unregistered(draft: &mut ControllerDecisionBuilder, brok
                 .iter()
                 .any(|list| list.contains(&broker))
         },
-        |_, change| {
-            change.isr.retain(|member| *member != broker);
-            change.unclean.push(broker);
-            change.unregistered.push(broker);
-        },
+        |_, change| change.on_broker_unregistered(broker),
     );
 }

@@ -1,6 +1,6 @@
-//! Computes one change of a partition: from the requested change (another ISR, other replicas, an
-//! election) to the next state, by Kafka's rules (`PartitionChangeBuilder`): the leader, the
-//! eligible leaders (KIP-966), and the epochs.
+//! Computes one change of a partition: from what has happened (a fenced broker, a leader's request,
+//! a reassignment) to the next state, by Kafka's rules (`PartitionChangeBuilder`): the leader, the
+//! eligible leaders (KIP-966), and the epochs. The election is in `elect_leader`.
 //!
 //! Invariants of every result: the leader is in the ISR. ISR and ELR are disjoint and have only
 //! replicas. The ELR is empty unless the ISR is smaller than the effective `min.insync.replicas`.
@@ -51,44 +51,50 @@ pub(super) struct PartitionChangeResult {
     pub is_reassigned: bool,
 }
 
-/// A change in progress. Fields that are not set stay as they are.
+/// What a change shows about the partition's leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum LeaderActivity {
+    /// Nothing: it may be dead without the controller knowing.
+    Unknown,
+    /// Its session has outlasted that of a follower, so it continues without that follower.
+    OutlivedFollower,
+    /// It has requested the ISR. So it continues without the others, and has also accepted its own
+    /// log, which ends the damage of that log.
+    RequestedIsr,
+}
+
+/// A change in progress. The methods `on_…` record what has happened, and
+/// [`PartitionChangeBuilder::build`] derives the next state, with an election if one is needed.
 pub(super) struct PartitionChangeBuilder<'a> {
     before: &'a PartitionState,
     rules: PartitionElectionRules,
     may_lead: &'a dyn Fn(BrokerId) -> bool,
-    /// How a leader may be chosen.
-    pub election: LeaderElectionType,
-    /// The requested ISR.
-    pub isr: Vec<BrokerId>,
-    /// The requested replicas.
-    pub replicas: Vec<BrokerId>,
-    /// Replicas a reassignment adds.
-    pub adding: Vec<BrokerId>,
-    /// Replicas a reassignment removes.
-    pub removing: Vec<BrokerId>,
-    /// Replicas that may have lost acknowledged records: they are no longer eligible.
-    pub unclean: Vec<BrokerId>,
-    /// Replicas with a new disk: not even the leader of last resort.
-    pub wiped: Vec<BrokerId>,
-    /// Replicas of unregistered brokers: the partition does not wait for their records.
-    pub unregistered: Vec<BrokerId>,
-    /// Replicas that leave the ISR together with all other members: no leader continues without
-    /// them.
-    pub left_together: Vec<BrokerId>,
-    /// The leader is alive, and continues with this ISR.
-    pub leader_continues: bool,
-    /// Replicas that lack records which they once had.
-    pub damaged: Vec<DamagedReplica>,
-    /// One of them has to restart: what it reported to its leader in this epoch no longer counts.
-    pub bumps_leader_epoch: bool,
-    /// The leader requests this: it is alive, and continues with this ISR.
-    pub is_leader_request: bool,
-    /// The rule for eligible replicas is about to change.
-    pub clears_elr: bool,
-    /// The leader has not confirmed an ISR of its own since an unclean election.
-    pub is_recovering: bool,
+    election: LeaderElectionType,
+
+    // These begin as the fields of `before`, and become those of the next state.
+    replicas: Vec<BrokerId>,
+    isr: Vec<BrokerId>,
     elr: Vec<BrokerId>,
     last_in_sync: Vec<BrokerId>,
+    adding: Vec<BrokerId>,
+    removing: Vec<BrokerId>,
+    damaged: Vec<DamagedReplica>,
+    is_recovering: bool,
+
+    /// Replicas that may have lost acknowledged records: they are no longer eligible.
+    unclean: Vec<BrokerId>,
+    /// Replicas with a new disk: not even the leader of last resort.
+    wiped: Vec<BrokerId>,
+    /// Replicas of unregistered brokers: the partition does not wait for their records.
+    unregistered: Vec<BrokerId>,
+    /// Replicas that leave the ISR together with all other members: no leader continues without
+    /// them.
+    left_together: Vec<BrokerId>,
+    leader_activity: LeaderActivity,
+    /// The leader epoch rises even if the leader and the replicas stay.
+    bumps_leader_epoch: bool,
+    /// No replica stays eligible.
+    clears_elr: bool,
 }
 
 impl<'a> PartitionChangeBuilder<'a> {
@@ -107,27 +113,119 @@ impl<'a> PartitionChangeBuilder<'a> {
             } else {
                 LeaderElectionType::InSync
             },
-            isr: before.isr.clone(),
             replicas: before.replicas.clone(),
+            isr: before.isr.clone(),
+            elr: before.elr.clone(),
+            last_in_sync: before.last_in_sync.clone(),
             adding: before.adding.clone(),
             removing: before.removing.clone(),
+            damaged: before.damaged.clone(),
+            is_recovering: before.is_recovering,
             unclean: Vec::new(),
             wiped: Vec::new(),
             unregistered: Vec::new(),
             left_together: Vec::new(),
-            leader_continues: false,
-            damaged: before.damaged.clone(),
+            leader_activity: LeaderActivity::Unknown,
             bumps_leader_epoch: false,
-            is_leader_request: false,
             clears_elr: false,
-            is_recovering: before.is_recovering,
-            elr: before.elr.clone(),
-            last_in_sync: before.last_in_sync.clone(),
         }
     }
 
-    /// The next state, with the election and the changes of the ELR that follow from the request;
-    /// `None` if nothing changes.
+    /// A broker is fenced, or shuts down. It leaves the ISR, but keeps its records, so it can stay
+    /// eligible.
+    pub(crate) fn on_broker_fenced(&mut self, broker: BrokerId) {
+        self.isr.retain(|member| *member != broker);
+    }
+
+    /// The session of a broker has expired, at the same time as those of all in `expired`.
+    pub(crate) fn on_session_expired(&mut self, broker: BrokerId, expired: &[BrokerId]) {
+        self.on_broker_fenced(broker);
+
+        if self.before.isr.iter().all(|member| expired.contains(member)) {
+            self.left_together.push(broker);
+        } else if self.before.leader.is_some_and(|leader| !expired.contains(&leader)) {
+            self.leader_activity = LeaderActivity::OutlivedFollower;
+        }
+    }
+
+    /// A broker may have lost the end of its log (KIP-966). It leaves both the ISR and the ELR.
+    pub(crate) fn on_unclean_shutdown(&mut self, broker: BrokerId) {
+        self.on_broker_fenced(broker);
+        self.unclean.push(broker);
+    }
+
+    /// A broker has returned with an empty disk, so it is no leader of last resort.
+    pub(crate) fn on_disk_replaced(&mut self, broker: BrokerId) {
+        self.wiped.push(broker);
+    }
+
+    /// A broker has left the cluster. It leaves ISR and ELR, and no election waits for its records.
+    pub(crate) fn on_broker_unregistered(&mut self, broker: BrokerId) {
+        self.on_unclean_shutdown(broker);
+        self.unregistered.push(broker);
+    }
+
+    /// The leader requests an ISR (AlterPartition). `is_recovering` is whether it still recovers
+    /// from an unclean election.
+    pub(crate) fn on_leader_request(&mut self, isr: Vec<BrokerId>, is_recovering: bool) {
+        self.isr = isr;
+        self.is_recovering = is_recovering;
+        self.leader_activity = LeaderActivity::RequestedIsr;
+    }
+
+    /// A replica lacks records that it once had. It leaves ISR and ELR.
+    pub(crate) fn on_replica_damaged(&mut self, replica: DamagedReplica) {
+        self.on_replica_intact(replica.broker);
+        self.on_unclean_shutdown(replica.broker);
+        self.damaged.push(replica);
+    }
+
+    /// A broker no longer reports its replica as damaged.
+    pub(crate) fn on_replica_intact(&mut self, broker: BrokerId) {
+        self.damaged.retain(|damaged| damaged.broker != broker);
+    }
+
+    /// A replica restarts on a running broker. That takes a new leader epoch, so that what it has
+    /// reported to its leader in this one no longer counts.
+    pub(crate) fn on_replica_restarted(&mut self) {
+        self.bumps_leader_epoch = true;
+    }
+
+    /// A reassignment to the replicas `target` starts, and replaces one that is in progress.
+    pub(crate) fn on_reassignment_started(&mut self, target: &[BrokerId]) {
+        let original = original_replicas(self.before);
+        self.adding =
+            target.iter().copied().filter(|replica| !original.contains(replica)).collect();
+        self.removing =
+            self.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
+        self.adding.sort();
+        self.removing.sort();
+
+        // The old replicas stay until the new ones are in sync.
+        self.replicas = target.iter().chain(&self.removing).copied().collect();
+    }
+
+    /// The reassignment is cancelled: the partition returns to the replicas that it had before.
+    pub(crate) fn on_reassignment_cancelled(&mut self) {
+        self.replicas = original_replicas(self.before);
+        self.isr.retain(|member| self.replicas.contains(member));
+        self.adding.clear();
+        self.removing.clear();
+    }
+
+    /// An election of this type is requested, in place of the one that the topic's rules allow.
+    pub(crate) fn on_election_requested(&mut self, election: LeaderElectionType) {
+        self.election = election;
+    }
+
+    /// `min.insync.replicas` or the feature changes. The eligible replicas are known to have all
+    /// committed records only under the old rule, so none stays eligible.
+    pub(crate) fn on_elr_rule_changed(&mut self) {
+        self.clears_elr = true;
+    }
+
+    /// The next state, with the election and the changes of the ELR that follow from what has
+    /// happened; `None` if nothing changes.
     pub(crate) fn build(mut self) -> Option<PartitionChangeResult> {
         let is_reassigned = self.complete_reassignment();
         let min_isr = usize::try_from(self.rules.min_insync_replicas)
@@ -410,7 +508,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// now, until a leader continues without them.
     fn update_last_in_sync(&mut self, min_isr: usize) {
         let has_leader_continued =
-            (self.is_leader_request || self.leader_continues) && self.isr.len() >= min_isr;
+            self.leader_activity != LeaderActivity::Unknown && self.isr.len() >= min_isr;
         if has_leader_continued {
             self.last_in_sync.clear();
             return;
@@ -436,8 +534,9 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// The replicas that stay damaged: those not in sync, and a leader that is alone in its ISR,
     /// until it requests an ISR.
     fn still_damaged_replicas(&self, leader: Option<BrokerId>) -> Vec<DamagedReplica> {
+        let has_requested_isr = self.leader_activity == LeaderActivity::RequestedIsr;
         let is_sole_leader = |replica: BrokerId| {
-            leader == Some(replica) && self.isr == [replica] && !self.is_leader_request
+            leader == Some(replica) && self.isr == [replica] && !has_requested_isr
         };
         let mut damaged = self.damaged.clone();
         damaged.retain(|DamagedReplica { broker, .. }| {
@@ -446,6 +545,16 @@ impl<'a> PartitionChangeBuilder<'a> {
         });
         damaged
     }
+}
+
+/// The replicas without those that a reassignment is adding.
+pub(super) fn original_replicas(partition: &PartitionState) -> Vec<BrokerId> {
+    partition
+        .replicas
+        .iter()
+        .copied()
+        .filter(|replica| !partition.adding.contains(replica))
+        .collect()
 }
 
 #[cfg(test)]
@@ -540,7 +649,7 @@ mod tests {
             PartitionState { isr: vec![], elr: ids(&[1, 2]), leader: None, ..three_replicas() };
         let may_lead = |_| false;
         let mut change = PartitionChangeBuilder::new(&before, RULES, &may_lead);
-        change.unclean = ids(&[1]);
+        change.on_unclean_shutdown(BrokerId(1));
         let changed = change.build().expect("1 lost its place");
         assert_eq!(changed.state.elr, ids(&[2]));
     }
@@ -598,7 +707,7 @@ mod tests {
         let before = PartitionState { leader: Some(BrokerId(2)), ..three_replicas() };
         let may_lead = |_| true;
         let mut change = PartitionChangeBuilder::new(&before, RULES, &may_lead);
-        change.election = LeaderElectionType::Preferred;
+        change.on_election_requested(LeaderElectionType::Preferred);
         let changed = change.build().expect("1 is in sync");
         assert_eq!(changed.state.leader, Some(BrokerId(1)));
         assert_eq!(changed.election, Some(PartitionElectionReason::Preferred));

@@ -483,7 +483,7 @@ fn clear_elr_on_min_isr_change(draft: &mut ControllerDecisionBuilder, dynamic: &
                 let difference = FailoverDifference::EligibleReplicasKept;
                 draft.emit_event(EventKind::KafkaDiffers { partition: id, difference });
             } else {
-                draft.change_partition(id, rules, |change| change.clears_elr = true);
+                draft.change_partition(id, rules, |change| change.on_elr_rule_changed());
             }
         }
     }

@@ -74,18 +74,16 @@ fn set_replica_damage(
     broker: BrokerId,
     id: PartitionId,
     end_offset: Option<i64>,
-    bumps_leader_epoch: bool,
+    is_broker_running: bool,
 ) {
     let Some(topic) = draft.image.topics.get(&id.topic) else { return };
     let rules = draft.election_rules(&topic.name);
 
     draft.change_partition(id, rules, |change| {
-        change.damaged.retain(|damaged| damaged.broker != broker);
-        if let Some(end_offset) = end_offset {
-            change.damaged.push(DamagedReplica { broker, end_offset });
-            change.isr.retain(|member| *member != broker);
-            change.unclean.push(broker);
-            change.bumps_leader_epoch = bumps_leader_epoch;
+        let Some(end_offset) = end_offset else { return change.on_replica_intact(broker) };
+        change.on_replica_damaged(DamagedReplica { broker, end_offset });
+        if is_broker_running {
+            change.on_replica_restarted();
         }
     });
 }

@@ -127,7 +127,8 @@ fn elect_partition_leader(
     }
 
     let rules = draft.election_rules(topic);
-    if draft.change_partition(id, rules, |change| change.election = election).is_some() {
+    if draft.change_partition(id, rules, |change| change.on_election_requested(election)).is_some()
+    {
         return Ok(());
     }
     Err(match election {
@@ -181,7 +182,7 @@ pub(super) fn elect_preferred_leaders(draft: &mut ControllerDecisionBuilder) -> 
             let rules = draft.election_rules(&topic.name);
             if draft
                 .change_partition(id, rules, |change| {
-                    change.election = LeaderElectionType::Preferred
+                    change.on_election_requested(LeaderElectionType::Preferred);
                 })
                 .is_some()
             {

@@ -103,7 +103,7 @@ pub(super) fn update_features(
         if updates.iter().any(disables_elr) {
             draft.change_all_partitions(
                 |partition| !partition.elr.is_empty(),
-                |_, change| change.clears_elr = true,
+                |_, change| change.on_elr_rule_changed(),
             );
         }
         for update in updates {

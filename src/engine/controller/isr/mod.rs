@@ -54,9 +54,8 @@ fn alter_partition(
     let rules = draft.election_rules(&topic.name);
     let unchanged = partition.clone();
     let changed = draft.change_partition(item.partition, rules, |change| {
-        change.isr = item.new_isr.iter().map(|(member, _)| *member).collect();
-        change.is_recovering = item.is_recovering;
-        change.is_leader_request = true;
+        let isr = item.new_isr.iter().map(|(member, _)| *member).collect();
+        change.on_leader_request(isr, item.is_recovering);
     });
 
     let after = changed.unwrap_or(&unchanged);

@@ -4,7 +4,7 @@
 //! sync (`PartitionReassignmentReplicas`). A reassignment can be cancelled until then, if an old
 //! replica is in sync. No old replica is removed before.
 
-use super::partition_change::PartitionElectionRules;
+use super::partition_change::{PartitionElectionRules, original_replicas};
 use crate::controller::alter_configs::ApiError;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::{MetadataImage, TopicImage};
@@ -100,27 +100,8 @@ fn reassign_partition(
 
     // As on Kafka, this starts no unclean election: it could choose a new replica, which is empty.
     let rules = PartitionElectionRules { unclean_election: false, ..draft.election_rules(topic) };
-    draft.change_partition(id, rules, |change| {
-        change.adding =
-            target.iter().copied().filter(|replica| !original.contains(replica)).collect();
-        change.removing =
-            before.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
-        change.adding.sort();
-        change.removing.sort();
-        // The old replicas stay until the new ones are in sync.
-        change.replicas = target.iter().chain(&change.removing).copied().collect();
-    });
+    draft.change_partition(id, rules, |change| change.on_reassignment_started(&target));
     Ok(())
-}
-
-/// The replicas without those that a reassignment is adding.
-fn original_replicas(partition: &PartitionState) -> Vec<BrokerId> {
-    partition
-        .replicas
-        .iter()
-        .copied()
-        .filter(|replica| !partition.adding.contains(replica))
-        .collect()
 }
 
 /// Returns a partition to the replicas that it had before its reassignment.
@@ -137,11 +118,10 @@ fn cancel_reassignment(
 
     let rules = draft.election_rules(topic);
     let replicas = original_replicas(before);
-    let isr: Vec<BrokerId> =
-        before.isr.iter().copied().filter(|member| replicas.contains(member)).collect();
+    let keeps_isr_member = before.isr.iter().any(|member| replicas.contains(member));
     // This also applies if some that stay are eligible but none is in sync: if they turn out to be
     // unclean, the last leader is needed.
-    if isr.is_empty() && !rules.unclean_election {
+    if !keeps_isr_member && !rules.unclean_election {
         let number = id.partition;
         let message = format!(
             "Unable to revert partition assignment for {topic}:{number} because it would require \
@@ -150,12 +130,7 @@ fn cancel_reassignment(
         return Err((ErrorCode::InvalidReplicaAssignment, message));
     }
 
-    draft.change_partition(id, rules, |change| {
-        change.isr = isr;
-        change.replicas = replicas;
-        change.adding.clear();
-        change.removing.clear();
-    });
+    draft.change_partition(id, rules, |change| change.on_reassignment_cancelled());
     Ok(())
 }
 
