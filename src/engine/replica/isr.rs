@@ -11,7 +11,6 @@ use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
-use crate::mutate::Mutate;
 use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
@@ -21,6 +20,15 @@ use kafkarium_protocol::peer::{
     PeerRequest, PeerResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The planted bugs with which a follower joins the ISR without a recent fetch. For the first, that
+/// is the bug. The check would hide the others.
+const MUTANTS_WITHOUT_FETCH_CHECK: [Mutant; 4] = [
+    Mutant::JoinWithoutFetch,
+    Mutant::FencedReplicaJoinsIsr,
+    Mutant::JoinBelowEpochStart,
+    Mutant::StaleBrokerEpochJoinsIsr,
+];
 
 /// The ISR changes that wait to be sent to the controller, or for its response.
 #[derive(Debug, Clone, Default)]
@@ -249,31 +257,32 @@ impl ReplicaManager {
 
         // A follower's position may be old, so it also has to be fetching now.
         joining.retain(|follower| {
-            if cx.has_mutant(Mutant::JoinWithoutFetch)
-                || cx.has_mutant(Mutant::FencedReplicaJoinsIsr)
-                || cx.has_mutant(Mutant::JoinBelowEpochStart)
-                || cx.has_mutant(Mutant::StaleBrokerEpochJoinsIsr)
-            {
-                return true;
-            }
+            let progress = &leader.followers[follower];
+            let session = self.follower_sessions.get_mut(follower);
+            let is_fetching = session.as_ref().is_some_and(|session| {
+                progress.has_fetched_lately(session.last_fetch_at, &context)
+            });
+            let is_fetching = is_fetching
+                || MUTANTS_WITHOUT_FETCH_CHECK.iter().any(|mutant| cx.has_mutant(*mutant));
 
-            let Some(session) = self.follower_sessions.get_mut(follower) else { return false };
-            let has_fetched =
-                leader.followers[follower].has_fetched_lately(session.last_fetch_at, &context);
-            if !has_fetched {
+            if !is_fetching && let Some(session) = session {
                 session.check_isr_at_next_fetch(id);
             }
-            has_fetched
+            is_fetching
         });
         if joining.is_empty() {
             return;
         }
 
         let isr = leader.isr.iter().copied().chain(joining).collect();
-        let is_expansion = true;
-        let is_expansion = cx.mutate(Mutant::JoinNotWaitedFor, is_expansion, || false);
-        leader.propose_isr(isr, is_expansion);
+        leader.propose_isr(isr);
         self.isr_changes.queue.insert(id);
+
+        if cx.has_mutant(Mutant::JoinNotWaitedFor)
+            && let Some(pending) = &mut leader.pending_isr
+        {
+            pending.is_expansion = false;
+        }
     }
 
     /// Proposes to remove members that have not kept up (`Partition.maybeShrinkIsr`).
@@ -297,12 +306,12 @@ impl ReplicaManager {
         }
 
         let isr = leader.isr.iter().copied().filter(|broker| !lagging.contains(broker)).collect();
-        if cx.has_mutant(Mutant::ShrinkBeforeController) {
-            leader.isr.clone_from(&isr);
-        }
-        let is_expansion = false;
-        leader.propose_isr(isr, is_expansion);
+        leader.propose_isr(isr);
         self.isr_changes.queue.insert(id);
+
+        if cx.has_mutant(Mutant::ShrinkBeforeController) {
+            leader.isr.retain(|broker| !lagging.contains(broker));
+        }
     }
 
     /// A follower's lag time may have run out.

@@ -233,8 +233,10 @@ impl PartitionLeaderState {
         self.isr = isr.to_vec();
     }
 
-    /// Records the ISR to request from the controller.
-    pub(crate) fn propose_isr(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
+    /// Records the ISR to request from the controller: the present one with more members, or with
+    /// fewer.
+    pub(crate) fn propose_isr(&mut self, isr: Vec<BrokerId>) {
+        let is_expansion = isr.len() > self.isr.len();
         let epoch_of =
             |member| self.followers.get(&member).and_then(|progress| progress.broker_epoch);
         let isr = isr
