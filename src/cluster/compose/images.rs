@@ -251,8 +251,12 @@ impl<'a> Node<'a> {
         self.read_settings(&self.variables).unwrap_or_default()
     }
 
-    /// Whether an `--override` is left out. A data folder from a version that read neither
-    /// `working_dir` nor `configs` would lose records by a retention in such a script.
+    /// Whether the `KEY=VALUE` of an `--override` is reported instead of applied, because:
+    ///
+    /// - only a running container knows a part of it, or
+    /// - it is a setting of retention or cleanup from a script, and the service has `working_dir`
+    ///   or `configs`. Earlier versions did not find such a script, and filled the project's data
+    ///   folder without the setting. Applying it now could delete those records.
     fn is_left_out(&self, setting: &str) -> bool {
         let has_new_source =
             !self.service.working_dir.is_empty() || !self.service.inline_files.is_empty();
