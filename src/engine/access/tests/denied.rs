@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 /// A topic whose name reads as a topic id.
-const UUID_LIKE_TOPIC: &str = "0123456789abcdef0123456789abcdef";
+pub(super) const UUID_LIKE_TOPIC: &str = "0123456789abcdef0123456789abcdef";
 /// The committed offset of both topics.
 const OFFSET: i64 = 424_242;
 /// What a response must not contain without a right on topics: names, the committed offset,
@@ -61,7 +61,7 @@ fn leaked_secrets<'a>(request: &Request, response: &Response, secrets: &[&'a str
 
 /// A cluster with records, committed offsets, and the groups and the open transaction of
 /// [`EXISTING_IDS`].
-fn populated_cluster() -> Cluster {
+pub(super) fn populated_cluster() -> Cluster {
     let mut cluster = secured_cluster(|config| {
         config.streams.is_on = true;
         config.share.topic_num_partitions = 1;
@@ -130,7 +130,7 @@ fn populated_cluster() -> Cluster {
 
 /// Requests whose responses have topics that they do not name: for all topics, for an id, or about
 /// [`EXISTING_IDS`].
-fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
+pub(super) fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
     use m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as ShareOffsets;
     use m::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
     let [consumers, sharers, streamers, payments] = EXISTING_IDS.map(to_str_bytes);
@@ -138,12 +138,11 @@ fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
     let sharers = m::GroupId(sharers);
     let offsets = |topics| {
         let group = with!(OffsetFetchRequestGroup, group_id = consumers.clone(), topics = topics);
-        Request::OffsetFetch(with!(
-            m::OffsetFetchRequest,
-            group_id = consumers.clone(),
-            topics = None,
-            groups = vec![group.clone(), group]
-        ))
+        Request::OffsetFetch(if version < 8 {
+            with!(m::OffsetFetchRequest, group_id = consumers.clone(), topics = None)
+        } else {
+            with!(m::OffsetFetchRequest, groups = vec![group.clone(), group])
+        })
     };
     let share_offsets = with!(ShareOffsets, group_id = sharers.clone(), topics = None);
     // A member with an older topology gets the endpoints and the statuses of the group's topology.

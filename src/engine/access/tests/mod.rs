@@ -1,6 +1,6 @@
 //! Tests logins, and requests with ACLs. `denied.rs` tests every API with the requests of
 //! `requests.rs`, `indirect.rs` topics that a request reaches without naming them, and `tokens.rs`
-//! delegation tokens.
+//! delegation tokens. `wire_bytes.rs` pins the encoding of allowed and denied responses.
 
 /// A message with some of its fields.
 macro_rules! with {
@@ -15,6 +15,7 @@ mod denied;
 mod indirect;
 pub(crate) mod requests;
 mod tokens;
+mod wire_bytes;
 
 use crate::access::{ListenerAuth, SaslMechanism, SecuredConnectionInfo};
 use crate::group::tests::Cluster;

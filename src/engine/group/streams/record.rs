@@ -510,4 +510,31 @@ pub(in crate::group) mod tests {
             assert_eq!(read, Ok(Some(record)));
         }
     }
+
+    #[test]
+    fn a_topology_is_stored_in_version_0_without_unknown_tags() {
+        // `tags` stands at the end of each structure: of a setting, an internal topic, a
+        // copartition group, a subtopology, and the topology.
+        let value = |tags: &[u8]| {
+            let pieces: [&[u8]; 6] = [
+                b"\0\0\0\0\0\x07\x02\x020\x02\x03in\x01\x02\x04log\0\0\0\0\0\x03\x02\x02k\x02v",
+                b"",
+                b"\x02\x04out\x01\x02\x02\0\0\x01\x01",
+                b"",
+                b"",
+                b"",
+            ];
+            pieces.join(tags)
+        };
+        let stored = value(b"\0");
+
+        for read in [&stored, &value(b"\x01\x09\x02ab")] {
+            let topology = read_topology(read).expect("a topology");
+            assert_eq!(topology.subtopologies[0].repartition_sink_topics[0].as_str(), "out");
+
+            let record = StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(Some(topology)));
+            let record = GroupRecord::Streams { group: Arc::from("app"), record };
+            assert_eq!(record.encode_value().as_deref(), Some(&stored[..]));
+        }
+    }
 }
