@@ -25,9 +25,6 @@ pub struct ObservedInvariantViolation {
     pub rule: StaticStr,
     /// The violation.
     pub what: String,
-    /// The description in JSON, if that is another one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub legacy_what: Option<String>,
     /// When it was seen.
     pub at_ms: u64,
 }

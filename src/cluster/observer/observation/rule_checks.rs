@@ -37,12 +37,6 @@ impl RuleChecks {
         self.broken.as_ref().map(|(event, _)| *event)
     }
 
-    /// The `text` of that event in JSON, if it differs from the sentence in the timeline.
-    pub(crate) fn legacy_event_text(&self) -> Option<String> {
-        let (_, violation) = self.broken.as_ref()?;
-        Some(event_text(violation.rule, violation.legacy_what.as_ref()?))
-    }
-
     /// The time of the first gap in the events.
     pub(crate) fn unknown_since_ms(&self) -> Option<u64> {
         self.unknown_since_ms
@@ -97,7 +91,7 @@ impl RuleChecks {
         result: Result<(), InvariantViolation>,
         timeline: &mut ObservedTimeline,
     ) {
-        let Err(InvariantViolation { rule, what: description, legacy_what }) = result else {
+        let Err(InvariantViolation { rule, what }) = result else {
             return;
         };
         if self.broken.is_some() {
@@ -106,23 +100,12 @@ impl RuleChecks {
 
         let event = timeline.record_host_event(HostEventDescription {
             kind: TimelineEventKind::RuleBroken,
-            text: event_text(rule, &description),
+            text: format!("{rule} is broken: {what}"),
             broker: None,
             cause: None,
             is_ongoing: false,
         });
-        self.broken = Some((
-            event,
-            ObservedInvariantViolation {
-                rule,
-                what: description,
-                legacy_what,
-                at_ms: timeline.now_ms(),
-            },
-        ));
+        self.broken =
+            Some((event, ObservedInvariantViolation { rule, what, at_ms: timeline.now_ms() }));
     }
-}
-
-fn event_text(rule: &str, description: &str) -> String {
-    format!("{rule} is broken: {description}")
 }

@@ -200,9 +200,6 @@ impl Observer {
             events.find(|event| event["event"] == TimelineEventKind::RuleBroken.name())
         {
             event["sentence"] = event["text"].clone();
-            if let Some(text) = self.rules.legacy_event_text() {
-                event["text"] = text.into();
-            }
         }
         page
     }
@@ -210,14 +207,6 @@ impl Observer {
     /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since
     /// 1970 UTC, `kind`, `topic`, `partition`, `broker`, `consumer_group` and `text`.
     pub fn event_log_json(&self) -> Vec<serde_json::Value> {
-        let mut rows = self.timeline.event_log_json();
-
-        if let Some(text) = self.rules.legacy_event_text()
-            && let Some(row) =
-                rows.iter_mut().find(|row| row["kind"] == TimelineEventKind::RuleBroken.name())
-        {
-            row["text"] = text.into();
-        }
-        rows
+        self.timeline.event_log_json()
     }
 }

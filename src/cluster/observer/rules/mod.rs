@@ -30,29 +30,17 @@ pub struct InvariantViolation {
     pub rule: &'static str,
     /// The description that people read.
     pub what: String,
-    /// The description in JSON, if that is another one. It has debug output, which programs may
-    /// match. A new rule needs none.
-    pub legacy_what: Option<String>,
 }
 
 impl InvariantViolation {
     pub fn new(rule: &'static str, what: String) -> InvariantViolation {
-        InvariantViolation { rule, what, legacy_what: None }
+        InvariantViolation { rule, what }
     }
 
-    /// Sets [`InvariantViolation::legacy_what`].
-    #[must_use]
-    pub fn with_legacy_what(self, legacy_what: String) -> InvariantViolation {
-        InvariantViolation { legacy_what: Some(legacy_what), ..self }
-    }
-
-    /// Puts a text, such as the name of a partition, before both descriptions.
+    /// Puts a text, such as the name of a partition, before the description.
     #[must_use]
     pub fn with_prefix(mut self, prefix: &str) -> InvariantViolation {
         self.what.insert_str(0, prefix);
-        if let Some(legacy_what) = &mut self.legacy_what {
-            legacy_what.insert_str(0, prefix);
-        }
         self
     }
 }

@@ -39,7 +39,6 @@ pub fn build_violation(
     let isr = list_or_none(&state.isr);
     let elr = list_or_none(&state.elr);
     InvariantViolation::new(RULE, format!("{wrong} (ISR {isr}; ELR {elr})"))
-        .with_legacy_what(format!("{wrong}, ISR {:?}, ELR {:?}", state.isr, state.elr))
         .with_prefix(&format!("{topic}-{}: ", id.partition))
 }
 

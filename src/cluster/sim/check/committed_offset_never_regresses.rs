@@ -159,13 +159,6 @@ impl OffsetCommitRegressionChecker {
                 && *generation >= acknowledged.generation
                 && received < acknowledged.offset
             {
-                let legacy = format!(
-                    "client {} has to continue in {partition} at {offset:?} in generation \
-                     {generation}: {} was acknowledged in {}",
-                    client.id().0,
-                    acknowledged.offset,
-                    acknowledged.generation
-                );
                 let what = format!(
                     "client {} has to continue in {partition} at {received} in generation \
                      {generation}: {} was acknowledged in {}",
@@ -173,7 +166,7 @@ impl OffsetCommitRegressionChecker {
                     acknowledged.offset,
                     acknowledged.generation
                 );
-                return Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy));
+                return Err(InvariantViolation::new(RULE, what));
             }
 
             if received > acknowledged.offset {

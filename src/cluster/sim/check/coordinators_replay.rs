@@ -168,6 +168,5 @@ fn describe_difference(live: &GroupShardImage, replayed: &GroupShardImage) -> In
         (_, None) => format!("group {name}, which is not in the log"),
         _ => format!("the members or offsets of group {name}"),
     };
-    let legacy = format!("group {name}: {:?} and {:?}", live.group(name), replayed.group(name));
-    InvariantViolation::new(RULE, what).with_legacy_what(legacy)
+    InvariantViolation::new(RULE, what)
 }

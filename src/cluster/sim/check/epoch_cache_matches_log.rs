@@ -105,30 +105,24 @@ fn check_replica(
         with_records == written
     };
     if !is_consistent {
-        let legacy = format!(
-            "{partition} on broker {id}: the epochs are {cached:?}, the log has {written:?}"
-        );
         let [cached, written] = [&cached, &written].map(|epochs| {
             list_or_none(epochs.iter().map(|(epoch, start)| format!("{epoch} from offset {start}")))
         });
         let what = format!(
             "{partition} on broker {id}: the epochs are {cached}, but the log has {written}"
         );
-        return Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy));
+        return Err(InvariantViolation::new(RULE, what));
     }
 
     let last = replica.last_epoch();
     if let Some(epoch) = leads_in
         && last != Some(epoch)
     {
-        let legacy = format!(
-            "{partition}: broker {id} leads in epoch {epoch}, its log knows of {last:?} only"
-        );
         let last = list_or_none(last);
         let what = format!(
             "{partition}: broker {id} leads in epoch {epoch}, but its log's last epoch is {last}"
         );
-        return Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy));
+        return Err(InvariantViolation::new(RULE, what));
     }
     Ok(())
 }

@@ -53,10 +53,6 @@ pub(super) fn check(
         let EventKind::Truncated { partition, from, to, reason } = event.kind else { continue };
         let end = history.end_offset(partition);
         if to < end.min(from) && metadata.is_in_isr_or_elr(partition, id) {
-            let legacy = format!(
-                "{partition}: broker {id} may be made the leader and cut its log from {from} to \
-                 {to} ({reason:?}), {end} is committed"
-            );
             let cause = match reason {
                 TruncationReason::DivergingEpoch => "a diverging epoch",
                 TruncationReason::OutOfRange => "an offset out of range",
@@ -67,7 +63,7 @@ pub(super) fn check(
                 "{partition}: broker {id} may be made the leader and cut its log from {from} to \
                  {to} because of {cause}, although {end} is committed"
             );
-            return Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy));
+            return Err(InvariantViolation::new(RULE, what));
         }
     }
     Ok(())

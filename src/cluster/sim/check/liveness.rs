@@ -186,14 +186,12 @@ fn find_share_group_blocker(world: &World) -> Option<InvariantViolation> {
                 let group = &config.group;
                 let name = &config.topic;
                 let partition = partition.partition;
-                let legacy =
-                    format!("{group} is done with {name}-{partition} up to {stored:?} of {end:?}");
                 let [stored, end] = [stored, end].map(list_or_none);
                 let what = format!(
                     "{group} has the start offset {stored} in {name}-{partition}, which ends at \
                      {end}"
                 );
-                return Some(blocker(what).with_legacy_what(legacy));
+                return Some(blocker(what));
             }
         }
     }
@@ -221,29 +219,25 @@ fn find_partition_blocker(
             let adding = list_or_none(&state.adding);
             let removing = list_or_none(&state.removing);
             let what = format!("{name} is still moving: it adds {adding} and removes {removing}");
-            let legacy =
-                format!("{name} is still moving: {:?} come, {:?} go", state.adding, state.removing);
-            return Some(blocker(what).with_legacy_what(legacy));
+            return Some(blocker(what));
         }
 
         let live: Vec<BrokerId> =
             state.replicas.iter().copied().filter(|id| Some(*id) != down).collect();
         if !live.iter().all(|id| state.isr.contains(id)) || state.isr.len() != live.len() {
-            let legacy = format!("{name} misses an in-sync replica: {:?} of {live:?}", state.isr);
             let isr = list_or_none(&state.isr);
             let live = list_or_none(&live);
             let what = format!("{name} has the ISR {isr}, but its running replicas are {live}");
-            return Some(blocker(what).with_legacy_what(legacy));
+            return Some(blocker(what));
         }
 
         let end =
             |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map(|log| log.end_offset);
         let ends: Vec<Option<i64>> = live.iter().map(end).collect();
         if ends.windows(2).any(|pair| pair[0] != pair[1]) {
-            let legacy = format!("{name} ends differently: {ends:?}");
             let ends = list_or_none(ends.into_iter().map(list_or_none));
             let what = format!("the replicas of {name} end at different offsets: {ends}");
-            return Some(blocker(what).with_legacy_what(legacy));
+            return Some(blocker(what));
         }
 
         if let Some(missing) =

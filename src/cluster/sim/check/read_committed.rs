@@ -77,14 +77,12 @@ impl ReadCommittedChecker {
                 .collect();
             let expected: Vec<i64> = decided.visible_between(from, next).collect();
             if read != expected {
-                let legacy =
-                    format!("{id} from {from} to {next}: read {read:?}, committed is {expected:?}");
                 let [read, expected] = [read, expected].map(list_or_none);
                 let what = format!(
                     "{id} from {from} to {next}: the offsets read are {read}, but the committed \
                      ones are {expected}"
                 );
-                return Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy));
+                return Err(InvariantViolation::new(RULE, what));
             }
         }
 
@@ -168,10 +166,6 @@ fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), Invarian
                 Some(TransactionOutcome::Unknown(_)) | None => is_complete || legs.is_empty(),
             };
             if !is_right {
-                let legacy = format!(
-                    "transfer {number} of client {} ended as {outcome:?}, read were {legs:?}",
-                    id.0
-                );
                 let outcome = match outcome {
                     Some(TransactionOutcome::Committed(_)) => "was committed",
                     Some(TransactionOutcome::Aborted) => "was aborted",
@@ -182,7 +176,7 @@ fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), Invarian
                     id.0,
                     list_or_none(legs)
                 );
-                return Err(InvariantViolation::new(SUM_RULE, what).with_legacy_what(legacy));
+                return Err(InvariantViolation::new(SUM_RULE, what));
             }
         }
     }

@@ -97,13 +97,11 @@ fn check_producers(
         return Ok(());
     }
 
-    let legacy =
-        format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
     let [live, replayed] =
         [live, replayed].map(|all| list_or_none(all.iter().map(describe_producer)));
     let what =
         format!("{partition} on broker {id}: the producers are {live}, but the log has {replayed}");
-    Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy))
+    Err(InvariantViolation::new(RULE, what))
 }
 
 fn describe_producer(producer: &DescribedProducerState) -> String {

@@ -56,16 +56,11 @@ fn check_leader(
         return Ok(());
     };
 
-    let legacy = format!(
-        "{id}: the controller counts {:?} as in sync, leader {leader} waits for {maximal_isr:?} \
-         and not for {member}",
-        state.isr
-    );
     let what = format!(
         "{id}: the controller counts {} as in sync, but leader {leader} waits for {} and not for \
          {member}",
         list_or_none(&state.isr),
         list_or_none(&maximal_isr)
     );
-    Err(InvariantViolation::new(RULE, what).with_legacy_what(legacy))
+    Err(InvariantViolation::new(RULE, what))
 }

@@ -302,11 +302,8 @@ impl SimProducer {
                 "an idempotent producer that repeats faithfully got {error} for its record {}",
                 delivery.record
             );
-            let legacy = format!(
-                "an idempotent producer that repeats faithfully got {error} ({delivery:?})"
-            );
             let violation = InvariantViolation::new(super::CLIENT_ERROR_RULE, what);
-            self.violation.get_or_insert(violation.with_legacy_what(legacy));
+            self.violation.get_or_insert(violation);
         }
     }
 }

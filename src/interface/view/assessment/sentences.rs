@@ -47,10 +47,6 @@ pub fn format_nodes(nodes: &[NodeName]) -> String {
     present.map(|(role, nodes)| format_ids(role, &ids_of(nodes))).collect::<Vec<_>>().join(" and ")
 }
 
-fn violation_sentence(rule: &str, description: &str) -> String {
-    format!("{rule} does not hold: {description}.")
-}
-
 /// The remedy for nodes that are down.
 pub(super) fn start_sentence(nodes: &[NodeName]) -> String {
     format!("Bring {} back.", format_nodes(nodes))
@@ -213,7 +209,9 @@ impl Finding {
             Problem::NoResponse | Problem::NoBroker { .. } => "No broker answers.".to_owned(),
             Problem::Connecting => "No broker has answered yet.".to_owned(),
             Problem::BrokerSilent(silent) => silent.sentence(),
-            Problem::RuleBroken(broken) => violation_sentence(broken.rule, &broken.what),
+            Problem::RuleBroken(broken) => {
+                format!("{} does not hold: {}.", broken.rule, broken.what)
+            }
 
             Problem::RecordsLost(lost) => {
                 format!(
@@ -618,12 +616,9 @@ impl Serialize for Finding {
         map.serialize_entry("level", &self.level())?;
         map.serialize_entry("is_certain", &self.is_certain)?;
 
-        let mut sentences = self.sentences();
-        if let Problem::RuleBroken(broken) = &self.problem {
+        let sentences = self.sentences();
+        if matches!(self.problem, Problem::RuleBroken(_)) {
             map.serialize_entry("sentence", &sentences[0])?;
-            if let Some(legacy_what) = &broken.legacy_what {
-                sentences[0] = violation_sentence(broken.rule, legacy_what);
-            }
         }
         map.serialize_entry("sentences", &sentences)?;
 

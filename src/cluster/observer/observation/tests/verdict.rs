@@ -46,25 +46,24 @@ fn decisions_and_snapshots_are_checked_too() {
 }
 
 #[test]
-fn json_keeps_the_description_of_a_violation_and_has_the_sentence_beside_it() {
+fn json_describes_a_violation_in_the_words_that_people_read() {
     let mut host = FakeHost::new(3);
     host.change(orders(1), |state| {
         state.leader = Some(broker_id(2));
         state.isr = vec![broker_id(1), broker_id(3)];
     });
     host.report_snapshots();
-    let legacy = "orders-1: broker 2 leads and is not in the ISR [BrokerId(1), BrokerId(3)]";
     let sentence = "orders-1: broker 2 leads and is not in the ISR (1, 3)";
 
     let events = host.observer.events_after(0).events;
     let event = events.iter().find(|event| event.json["event"] == "rule_broken").unwrap();
-    assert_eq!(event.json["text"], format!("LeaderInIsr is broken: {legacy}"));
+    assert_eq!(event.json["text"], format!("LeaderInIsr is broken: {sentence}"));
     assert_eq!(event.json["sentence"], format!("LeaderInIsr is broken: {sentence}"));
     assert!(host.observer.event_log_json().iter().any(|row| row["text"] == event.json["text"]));
 
     let finding = Finding::from(Problem::RuleBroken(host.view().verdict.broken.unwrap()));
     let json = serde_json::to_value(&finding).unwrap();
-    assert_eq!(json["sentences"][0], format!("LeaderInIsr does not hold: {legacy}."));
+    assert_eq!(json["sentences"][0], format!("LeaderInIsr does not hold: {sentence}."));
     assert_eq!(json["sentence"], format!("LeaderInIsr does not hold: {sentence}."));
     assert_eq!(json["sentence"], finding.sentences()[0]);
 }
