@@ -181,7 +181,7 @@ func isAboutInternalTopic(event map[string]any) bool {
 func (s *server) lines() []string {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	leftOut := []string{"at_ms", "event", "fact", "what", "sentence", "id", "cause"}
+	leftOut := []string{"at_ms", "event", "fact", "sentence", "id", "cause"}
 	var lines []string
 	for _, seed := range s.seeds {
 		lines = append(lines, fmt.Sprintf("chaos with seed %d", seed))

@@ -480,7 +480,7 @@ function quoted(word: string): string {
 }
 
 /** A fact as people read it: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`. */
-function told({ at_ms = 0, event, fact, what, sentence, id, cause, ...others }: Fact): string {
+function told({ at_ms = 0, event, fact, sentence, id, cause, ...others }: Fact): string {
   const fields = Object.entries(others)
     .filter(([, value]) => value !== null)
     .map(([key, value]) => `${key}=${typeof value === "string" ? value : JSON.stringify(value)}`);

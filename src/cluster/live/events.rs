@@ -16,7 +16,7 @@ use kafkarium_base::time::Instant;
 use kafkarium_cluster::event_json::name_and_fields;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_faults::FaultCategory;
-use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::peer::CausalEventId;
 use serde_json::{Value, json};
 use std::cell::OnceCell;
@@ -122,8 +122,7 @@ fn broker_event_json<'n>(
 }
 
 /// The line of an event of the host itself. `event` is always `host`, and `fact` is the name.
-/// `sentence` is for people. `what` has all in one string, for programs from before there were
-/// fields.
+/// `sentence` is for people.
 pub fn host_event_json(
     id: CausalEventId,
     cause: Option<CausalEventId>,
@@ -133,7 +132,7 @@ pub fn host_event_json(
     let (name, fields) = host_event_name_and_fields(event);
     let mut line = json!({
         "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id),
-        "sentence": describe_host_event(event), "what": legacy_what_field(event),
+        "sentence": describe_host_event(event),
     });
 
     if let Some(cause) = cause {
@@ -255,69 +254,6 @@ pub(crate) fn describe_busy_periods(duration: Duration, count: u32) -> String {
     }
 }
 
-/// The field `what`. It has the form of Rust's debug output, with names that do not change.
-fn legacy_what_field(event: &HostHistoryEvent) -> String {
-    let id = |broker: &BrokerId| format!("BrokerId({broker})");
-    let (name, fields) = match event {
-        HostHistoryEvent::BrokerStarting { broker } => {
-            ("BrokerStarting", format!("broker: {}", id(broker)))
-        }
-        HostHistoryEvent::BrokerRunning { broker } => {
-            ("BrokerRunning", format!("broker: {}", id(broker)))
-        }
-        HostHistoryEvent::BrokerStopping { broker } => {
-            ("BrokerStopping", format!("broker: {}", id(broker)))
-        }
-        HostHistoryEvent::BrokerEnded { broker, reason } => {
-            let how = match reason {
-                BrokerExitReason::Stopped => "Stopped".to_owned(),
-                BrokerExitReason::Killed => "Killed".to_owned(),
-                BrokerExitReason::PowerLost => "PowerLost".to_owned(),
-                BrokerExitReason::Crashed { message } => {
-                    format!("Crashed {{ message: {message:?} }}")
-                }
-            };
-            ("BrokerEnded", format!("broker: {}, how: {how}", id(broker)))
-        }
-        HostHistoryEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
-        HostHistoryEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
-
-        HostHistoryEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
-        HostHistoryEvent::DiskFull { broker, .. } => {
-            ("DiskFull", format!("broker: {}", id(broker)))
-        }
-        HostHistoryEvent::DiskHasSpace { broker } => {
-            ("DiskHasSpace", format!("broker: {}", id(broker)))
-        }
-        HostHistoryEvent::FaultBegan { category, text, brokers, .. } => {
-            let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
-            let category: String = fault_name(*category).split('_').map(capitalized).collect();
-            let brokers = brokers.iter().map(id).collect::<Vec<_>>().join(", ");
-            ("FaultBegan", format!("sort: {category}, text: {text:?}, brokers: [{brokers}]"))
-        }
-        HostHistoryEvent::FaultEnded { text, broker } => {
-            let broker = broker
-                .as_ref()
-                .map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
-            ("FaultEnded", format!("text: {text:?}, broker: {broker}"))
-        }
-
-        HostHistoryEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
-        HostHistoryEvent::BrokerBusy { broker, duration, .. } => {
-            ("BrokerBusy", format!("broker: {}, by: {duration:?}", id(broker)))
-        }
-        HostHistoryEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
-        HostHistoryEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
-        HostHistoryEvent::ClientRefused { peer, reason } => {
-            ("ClientRefused", format!("peer: {peer}, reason: {reason:?}"))
-        }
-        HostHistoryEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
-        HostHistoryEvent::Note { text } => ("Note", format!("text: {text:?}")),
-    };
-
-    format!("{name} {{ {fields} }}")
-}
-
 fn fault_name(category: FaultCategory) -> &'static str {
     match category {
         FaultCategory::LinkCut => "link_cut",
@@ -368,7 +304,7 @@ pub fn format_host_notice(event: &HostHistoryEvent) -> Option<String> {
 mod tests {
     use super::*;
     use kafkarium_engine::observe::{GroupCoordinatorEvent, PartitionElectionReason};
-    use kafkarium_protocol::ids::PartitionId;
+    use kafkarium_protocol::ids::{BrokerId, PartitionId};
     use uuid::Uuid;
 
     const HEAD: (CausalEventId, Option<CausalEventId>, Instant) = (
@@ -452,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_event_has_fields_beside_its_legacy_string() {
+    fn a_host_event_has_fields_and_a_sentence() {
         let id = CausalEventId { broker: CausalEventId::HOST, seq: 3 };
         let at = Instant::from_millis(7);
         let line = host_event_json(
@@ -463,7 +399,7 @@ mod tests {
         );
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
-            "sentence": "Broker 1 is starting.", "what": "BrokerStarting { broker: BrokerId(1) }",
+            "sentence": "Broker 1 is starting.",
         });
         assert_eq!(line, expected);
         let reason = BrokerExitReason::Crashed { message: "no space".to_owned() };
@@ -477,44 +413,6 @@ mod tests {
             (&line["how"], &line["reason"], &line["cause"]),
             (&json!("crashed"), &json!("no space"), &json!("0:3"))
         );
-    }
-
-    #[test]
-    fn the_field_what_keeps_its_text() {
-        let one = BrokerId(1);
-        let text = || "a \"b\"".to_owned();
-        for (event, what) in [
-            (
-                HostHistoryEvent::BrokerStarting { broker: one },
-                "BrokerStarting { broker: BrokerId(1) }",
-            ),
-            (
-                HostHistoryEvent::BrokerEnded {
-                    broker: one,
-                    reason: BrokerExitReason::Crashed { message: text() },
-                },
-                r#"BrokerEnded { broker: BrokerId(1), how: Crashed { message: "a \"b\"" } }"#,
-            ),
-            (
-                HostHistoryEvent::FaultBegan {
-                    category: FaultCategory::LinkCut,
-                    text: text(),
-                    brokers: vec![one, BrokerId(2)],
-                    ids: Vec::new(),
-                },
-                r#"FaultBegan { sort: LinkCut, text: "a \"b\"", brokers: [BrokerId(1), BrokerId(2)] }"#,
-            ),
-            (
-                HostHistoryEvent::FaultEnded { text: text(), broker: Some(one) },
-                r#"FaultEnded { text: "a \"b\"", broker: Some(BrokerId(1)) }"#,
-            ),
-            (
-                HostHistoryEvent::MachineStalled { by: Duration::from_millis(1_200) },
-                "MachineStalled { by: 1.2s }",
-            ),
-        ] {
-            assert_eq!(legacy_what_field(&event), what);
-        }
     }
 
     #[test]

@@ -759,7 +759,7 @@ fn is_about_internal_topic(event: &Value) -> bool {
 fn format_event(event: &Value) -> String {
     let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let is_shown =
-        |name: &str| !["at_ms", "event", "fact", "what", "id", "cause", "sentence"].contains(&name);
+        |name: &str| !["at_ms", "event", "fact", "id", "cause", "sentence"].contains(&name);
     let fields = event
         .as_object()
         .into_iter()

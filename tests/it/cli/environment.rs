@@ -147,7 +147,7 @@ fn host_events_have_structured_fields() {
         (&killed["event"], &killed["subject"], &killed["how"]),
         (&"host".into(), &2.into(), &"killed".into())
     );
-    assert_eq!(killed["what"], "BrokerEnded { broker: BrokerId(2), how: Killed }");
+    assert_eq!(killed["sentence"], "Broker 2 was killed.");
 }
 
 #[test]

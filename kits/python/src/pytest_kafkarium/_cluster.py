@@ -366,7 +366,7 @@ def _duration(seconds: float) -> str:
 def _line(fact: dict[str, Any]) -> str:
     """Write a fact as people read it: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`."""
     name = fact.get("fact", fact["event"])
-    left_out = {"at_ms", "event", "fact", "what", "sentence", "id", "cause"}
+    left_out = {"at_ms", "event", "fact", "sentence", "id", "cause"}
     told = {key: value for key, value in fact.items() if key not in left_out and value is not None}
     fields = [f"{key}={_plain(value)}" for key, value in told.items()]
     return f"{fact.get('at_ms', 0) / 1000:8.3f} s  {name}  {' '.join(fields)}"

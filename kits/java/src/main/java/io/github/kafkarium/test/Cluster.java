@@ -432,7 +432,7 @@ public final class Cluster implements AutoCloseable {
         JsonObject fact = JsonParser.parseString(json).getAsJsonObject();
         JsonElement at = fact.get("at_ms");
         JsonElement name = fact.has("fact") ? fact.get("fact") : fact.get("event");
-        var leftOut = List.of("at_ms", "event", "fact", "what", "sentence", "id", "cause");
+        var leftOut = List.of("at_ms", "event", "fact", "sentence", "id", "cause");
         String fields = fact.entrySet().stream()
             .filter(field -> !leftOut.contains(field.getKey()) && !field.getValue().isJsonNull())
             .map(field -> field.getKey() + "=" + plain(field.getValue()))
