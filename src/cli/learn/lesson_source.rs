@@ -3,7 +3,7 @@
 use super::open_target::OpenTarget;
 use crate::cli::common::input::read_text_file;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
-use kafkarium_lessons::{LESSON_ALIASES, parse_builtin};
+use kafkarium_lessons::parse_builtin;
 use kafkarium_text::FileSizeLimit;
 use kafkarium_view::lesson_model::Lesson;
 use std::path::Path;
@@ -44,21 +44,5 @@ fn read_lesson(name: &str) -> Result<Lesson, CliError> {
             },
         )?;
 
-    // A file that only names the lesson that has replaced it.
-    if let Some((_, now)) =
-        LESSON_ALIASES.iter().find(|(old, now)| is_redirect_stub(name, &page.text, old, now))
-    {
-        return parse_builtin(now).ok_or_else(|| {
-            CliError::new(ExitStatus::NoInput, format!("there is no lesson `{now}`"))
-        });
-    }
-
     kafkarium_player::parse_lesson(name, &page.text).map_err(CliError::usage)
-}
-
-/// Whether a file has the old name of a lesson, and no lesson but a link to the new one.
-fn is_redirect_stub(file: &str, text: &str, old: &str, new: &str) -> bool {
-    Path::new(file).file_stem().is_some_and(|stem| stem == old)
-        && !text.starts_with("---")
-        && text.contains(&format!("({new}.md)"))
 }

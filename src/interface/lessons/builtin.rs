@@ -69,15 +69,11 @@ const BUILTIN_INCIDENTS: &[(&str, &str)] = &[
     ("a-long-night", include_str!("../../../demos/incidents/a-long-night.md")),
 ];
 
-/// Old names of lessons that are now part of another one, and its name: they still work.
-pub const LESSON_ALIASES: &[(&str, &str)] = &[("not-enough-replicas", "acks-all-is-not-enough")];
-
-/// Parses a shipped lesson or incident, by its name or an old one; `None` if there is none.
+/// Parses a shipped lesson or incident, by its name; `None` if there is none.
 ///
 /// # Panics
 /// If it has an error, which a test prevents.
 pub fn parse_builtin(name: &str) -> Option<Lesson> {
-    let name = LESSON_ALIASES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
     let find = |folder: &str, all: &[(&str, &'static str)]| {
         all.iter()
             .find(|(known, _)| *known == name)
@@ -118,9 +114,8 @@ pub fn lessons_and_incidents() -> impl Iterator<Item = &'static Arc<Lesson>> + C
     lessons().iter().chain(incidents())
 }
 
-/// A shipped lesson or incident, by its name or an old one.
+/// A shipped lesson or incident, by its name.
 pub fn lesson(name: &str) -> Option<&'static Arc<Lesson>> {
-    let name = LESSON_ALIASES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
     lessons_and_incidents().find(|lesson| lesson.name == name)
 }
 
@@ -154,11 +149,8 @@ mod tests {
             files.map(|file| file.expect("a file").file_name().to_string_lossy().into_owned());
         let files: BTreeSet<String> =
             files.filter_map(|name| Some(name.strip_suffix(".md")?.to_owned())).collect();
-        let known = BUILTIN_LESSONS
-            .iter()
-            .map(|(name, _)| name)
-            .chain(LESSON_ALIASES.iter().map(|(old, _)| old));
-        let known: BTreeSet<String> = known.map(|name| (*name).to_owned()).collect();
+        let known: BTreeSet<String> =
+            BUILTIN_LESSONS.iter().map(|(name, _)| (*name).to_owned()).collect();
         assert_eq!(files, known);
         assert_eq!(
             std::fs::read_dir(format!("{folder}/incidents")).expect("the folder").count(),
@@ -176,11 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn old_names_lead_to_lessons_and_every_level_begins_where_the_one_before_it_ends() {
-        for (old, now) in LESSON_ALIASES {
-            assert_eq!(parse_builtin(old).expect("it went into another").name, *now);
-            assert_eq!(lesson(old).expect("it went into another").name, *now);
-        }
+    fn every_level_begins_where_the_one_before_it_ends() {
         let levels: Vec<_> =
             lessons().iter().map(|lesson| lesson.level.expect("a level")).collect();
         assert!(levels.is_sorted(), "{levels:?}");
