@@ -97,7 +97,7 @@ fn options_that_do_not_fit_the_family_of_seeds_are_refused() {
     }
 }
 
-/// The result of `play --check` for the lesson that `sim --emit-demo` writes.
+/// The result of `play --check` for the lesson that `sim --emit-lesson` writes.
 fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
     let file = FaultPlanFile::from_seed(options);
     let ended = file.to_run().run_and_report();

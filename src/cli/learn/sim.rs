@@ -32,7 +32,7 @@ const SEEDS_DEFAULT: u64 = 100;
 
 /// The options that conflict with `--mutants`.
 const MUTANTS_CONFLICTS: [&str; 8] =
-    ["mutant", "plan", "twice", "log", "hashes", "shrink", "emit_plan", "emit_demo"];
+    ["mutant", "plan", "twice", "log", "hashes", "shrink", "emit_plan", "emit_lesson"];
 
 /// Run simulated clusters with random faults, and check every rule after every step.
 #[derive(Debug, Clone, Args)]
@@ -50,7 +50,7 @@ pub(crate) struct SimArgs {
     pub twice: bool,
     /// Check the console's findings and values against the simulated cluster, and count them by
     /// kind
-    #[arg(long, conflicts_with_all = ["mutants", "plan", "shrink", "emit_plan", "emit_demo"])]
+    #[arg(long, conflicts_with_all = ["mutants", "plan", "shrink", "emit_plan", "emit_lesson"])]
     pub assess: bool,
     /// Number of seeds to run at the same time [default: the number of cores]
     #[arg(long, value_name = "J")]
@@ -72,8 +72,8 @@ pub(crate) struct SimArgs {
     pub emit_plan: Option<PathBuf>,
     /// Write the first failing run, or the only run, to this file as a lesson, for `play` and
     /// `play --check`
-    #[arg(long = "emit-lesson", alias = "emit-demo", value_name = "FILE")]
-    pub emit_demo: Option<PathBuf>,
+    #[arg(long, value_name = "FILE")]
+    pub emit_lesson: Option<PathBuf>,
     /// List the planted bugs (mutants); with --write, find a failing seed for each
     #[arg(long, conflicts_with_all = MUTANTS_CONFLICTS)]
     pub mutants: bool,
@@ -201,7 +201,7 @@ impl SimArgs {
         if let Some(path) = &self.emit_plan {
             write(path, file.to_text())?;
         }
-        if let Some(path) = &self.emit_demo {
+        if let Some(path) = &self.emit_lesson {
             write(path, file.to_lesson(&file.to_run().run_and_report()))?;
         }
         Ok(())
@@ -209,7 +209,7 @@ impl SimArgs {
 
     /// Shrinks and saves the first failing seed, or the only one, as the options request.
     fn shrink_and_save_seed(&self, seed: u64, violated_rule: Option<&'static str>) -> CliResult {
-        if !self.shrink && self.emit_plan.is_none() && self.emit_demo.is_none() {
+        if !self.shrink && self.emit_plan.is_none() && self.emit_lesson.is_none() {
             return Ok(());
         }
         self.shrink_and_save_plan(

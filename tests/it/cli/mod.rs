@@ -288,7 +288,7 @@ fn commands_that_sim_prints_reproduce_the_violation() {
     let world = ["--brokers", "3", "--seconds", "2", "--transfers", "--mutant", "ack-before-isr"];
     let ended = run(
         home.path(),
-        &[&["sim", "--emit-plan", "plan", "--emit-demo", "seed.md"], &world[..]].concat(),
+        &[&["sim", "--emit-plan", "plan", "--emit-lesson", "seed.md"], &world[..]].concat(),
     );
     assert_eq!((ended.exit_status(), ended.stderr.as_str()), (ExitStatus::Done, ""));
     let again: Vec<&str> = ended
