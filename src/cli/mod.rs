@@ -344,7 +344,6 @@ mod tests {
                 "max" | "count" => (Some('n'), Some("max-messages")),
                 "follow" => (Some('f'), None),
                 "output" => (Some('o'), None),
-                "dry-run" => (None, Some("plan")),
                 "within" => (None, Some("timeout")),
                 "set" if !["up", "serve"].contains(&command.get_name()) => (None, Some("config")),
                 "config" | "plan" if value == Some("FILE") => (None, None),

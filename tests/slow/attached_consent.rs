@@ -332,7 +332,7 @@ fn the_name_is_needed_by_the_effect_of_a_command() {
         ("produce orders --value typed --open-transaction t", "orders"),
         ("produce own --rate 5/s", ""),
         ("topic replicate orders 1", "orders"),
-        ("topic replicate orders 1 --plan", ""),
+        ("topic replicate orders 1 --dry-run", ""),
         ("topic replicate orders 3", ""),
         ("topic replicate own 1", ""),
         ("reassign start orders-0 --to 3", "orders"),

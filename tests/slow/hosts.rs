@@ -156,9 +156,9 @@ const SCRIPT: &str = "
     broker list
     broker describe 1 ~ addresses and folders
     broker describe 9
-    spread --plan
+    spread --dry-run
     spread spare ~ how far the last move has come
-    topic replicate spare 3 --plan ~ how large it is
+    topic replicate spare 3 --dry-run ~ how large it is
     topic replicate spare 9
     spread nothing
     wait under-replicated = 0 --within 60s

@@ -299,7 +299,7 @@ mod tests {
         let changes = |line: &str| changes_of(&parse_line(line).expect("a command"));
         let topic = Change::Alter(Resource::topic("a"));
 
-        assert_eq!(changes("spread a --plan"), []);
+        assert_eq!(changes("spread a --dry-run"), []);
         assert_eq!(changes("spread a"), std::slice::from_ref(&topic));
         assert_eq!(
             changes("spread a --throttle 1MiB/s"),

@@ -29,11 +29,10 @@ const HIDDEN_LETTERS: [(&str, char); 8] = [
     ("compression", 'z'),
 ];
 
-/// The name that the help shows, with earlier names and those of other tools.
-const ALIASES: [(&str, &[&str]); 14] = [
+/// The name that the help shows, with those of other tools and likely first guesses.
+const ALIASES: [(&str, &[&str]); 13] = [
     ("set", &["config", "add-config"]),
     ("delete", &["delete-config"]),
-    ("dry-run", &["plan"]),
     ("max", &["count", "limit", "max-messages"]),
     ("count", &["max-messages", "num-records"]),
     ("within", &["timeout"]),

@@ -39,8 +39,7 @@ impl CommandLine {
 
     fn with_reassign_flags(self, options: &ReassignOptions) -> CommandLine {
         let ReassignOptions { plan, throttle, batch } = options;
-        // `--plan` and `--config` are the names that a running kafkarium of every version reads.
-        self.flag_if("--plan", *plan)
+        self.flag_if("--dry-run", *plan)
             .optional_flag("--throttle", *throttle)
             .optional_flag("--batch", *batch)
     }

@@ -60,7 +60,6 @@ group export -g billing => =orders,0,4
 groups --reset-offsets --group billing --topic orders --to-offset 1 --execute =>
 group export billing => =orders,0,1
 spread --dry-run =>
-spread --plan =>
 status --timeout 60s --json => "controller":1
 wait alive = 1 --timeout 60s => alive is 1
 produce orders --rate 1/s --name shop => `produce stop shop`

@@ -453,9 +453,11 @@ fn a_plan_reports_what_blocks_it() {
     let mut fake = FakeCluster::new(2, 1);
     fake.partitions[0].0 = vec![1, 3];
     let text = |fake: &mut FakeCluster, line: &str| fake.start_command(line).0;
-    assert!(text(&mut fake, "reassign start orders-0 --to 2,3 --plan").contains("1 new replica"));
+    assert!(
+        text(&mut fake, "reassign start orders-0 --to 2,3 --dry-run").contains("1 new replica")
+    );
     fake.partitions.push((vec![1, 2], None));
-    let output = text(&mut fake, "reassign start orders-1 --to 1,3 --plan");
+    let output = text(&mut fake, "reassign start orders-1 --to 1,3 --dry-run");
     assert!(output.contains("Broker 3 does not run: 1 replica waits for it."), "{output}");
     let (output, rest) = fake.start_command("reassign start orders-1 --to 1,3 --batch 1");
     assert!(output.ends_with("1 replica waits for it.") && rest.is_some(), "{output}");
@@ -465,9 +467,9 @@ fn a_plan_reports_what_blocks_it() {
     };
     assert!(listed.contains("waits for broker 3, which does not run"), "{listed}");
     for (line, reason) in [
-        ("reassign start orders-0 --to 1,9 --plan", "there is no broker 9"),
+        ("reassign start orders-0 --to 1,9 --dry-run", "there is no broker 9"),
         (
-            "reassign start orders-0 --to 1,1 --plan",
+            "reassign start orders-0 --to 1,1 --dry-run",
             "broker 1 is named twice, but can have only one replica of a partition",
         ),
     ] {
@@ -499,7 +501,7 @@ fn a_throttled_move_restores_the_throttles_of_the_operator() {
 #[test]
 fn a_plan_moves_nothing_and_a_drain_moves_leaders_before_replica_batches() {
     let mut fake = FakeCluster::new(4, 4);
-    let (text, rest) = fake.start_command("drain 1 --plan --throttle 1MB/s");
+    let (text, rest) = fake.start_command("drain 1 --dry-run --throttle 1MB/s");
     assert!(
         text.contains("4 new replicas, 16.0 MB to copy")
             && text.contains("orders-3 · replicas 1,2 → 2,"),

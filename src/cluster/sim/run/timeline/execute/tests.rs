@@ -248,7 +248,7 @@ fn a_throttled_move_takes_its_time_and_leaves_nothing_behind() {
         produce orders --size 20KB --rate 50/s --count 200
         wait acked > 199 --within 20s
         broker add
-        spread --plan => to copy
+        spread --dry-run => to copy
         spread orders --throttle 200KB/s --batch 1 => to copy
         pass 1s
         reassign list => to copy
