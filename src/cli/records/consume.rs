@@ -76,14 +76,10 @@ impl ConsumeArgs {
         }
     }
 
-    /// Whether a host cannot run the read: it has no files and no login, and sends one reply. The
-    /// topic `help` keeps the output that it has always had.
+    /// Whether a host cannot run the read: it has no files and no login, and sends one reply.
     fn needs_this_process(&self, consume: &ConsumeOptions) -> bool {
         let is_endless = consume.follow && consume.max.is_none();
-        is_endless
-            || consume.topic == "help"
-            || self.shell_option.is_some()
-            || self.cluster.has_client_settings()
+        is_endless || self.shell_option.is_some() || self.cluster.has_client_settings()
     }
 
     /// Prints records until the end, the limit or an interrupt, or controls a background reader.

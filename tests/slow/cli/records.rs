@@ -130,6 +130,11 @@ fn a_topic_can_have_the_name_of_a_subcommand() {
     shell.run("produce stop --value pear --socket control", "");
     assert_eq!(shell.run("consume stop", "").stdout, "apple\npear\n");
 
+    shell.0.ctl("topic create help --partitions 1");
+    shell.run("produce help", "fig\n");
+    let read = shell.run("consume help --from earliest --socket control", "");
+    assert_eq!(read.stdout, "help-0@0 fig\n");
+
     assert_eq!(shell.run("consume slow worker 5/s", "").stdout, "worker is slow\n");
     assert_eq!(shell.run("consume stop --socket control", "").stdout, "stopped worker\n");
     assert_contains(&shell.run("produce stop shop", "").stdout, "stopped shop");
