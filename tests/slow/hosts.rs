@@ -356,7 +356,10 @@ fn echo_command(mut stream: UnixStream) {
     let Ok(ControlSocketRequest { line, .. }) = serde_json::from_str(&request) else { return };
 
     let reply = match line.as_str() {
-        "broker list" => Reply::success_with_data("", json!([{"port": 1, "state": "Running"}])),
+        "broker list" => Reply::success_with_data(
+            "",
+            json!([{"port": 1, "state": "Running", "host_kind": "live"}]),
+        ),
         _ => Reply::timed_out(line),
     };
     writeln!(stream, "{}", json!(CommandReplyJson::from(reply))).expect("the client waits");
@@ -389,6 +392,36 @@ fn faults_and_background_clients_reach_the_host_unchanged() {
             let received = message.lines().last().and_then(|last| last.strip_prefix("kafkarium: "));
             assert_eq!(code, Some(Reply::TIMED_OUT.into()), "{before} {line} {option}: {message}");
             assert_eq!(received.map(command_of), Some(command_of(line)), "{before} {option}");
+        }
+    }
+}
+
+/// Answers every request with the same line.
+fn repeat_response(listener: &UnixListener, response: &str) {
+    for stream in listener.incoming().flatten() {
+        for _ in BufReader::new(&stream).lines().map_while(Result::ok) {
+            writeln!(&stream, "{response}").expect("the client waits");
+        }
+    }
+}
+
+#[test]
+fn a_reply_that_cannot_be_read_asks_for_a_restart_of_its_cluster() {
+    let error = "the reply of the kafkarium at control cannot be read: restart that cluster";
+    let without_fields = r#"{"ok":true,"text":"","data":[{"port":1}],"exit_code":0}"#;
+
+    for (response, lines) in [
+        ("no JSON", &["heal", "status"][..]),
+        (without_fields, &["status", "ctl keep kept.krec", "topics list -b localhost:1"]),
+    ] {
+        let home = home();
+        let listener = UnixListener::bind(home.path().join("control")).expect("a socket");
+        std::thread::spawn(move || repeat_response(&listener, response));
+
+        for line in lines {
+            let ended = shell_command(home.path(), "", line, "--socket=control").run_to_end();
+            assert_eq!(ended.code, Some(68), "{line}: {}", ended.stderr);
+            assert!(ended.stderr.contains(error), "{line}: {}", ended.stderr);
         }
     }
 }

@@ -60,6 +60,9 @@ pub(super) fn choose_unnamed(
         return Err(no_single_cluster_error(&running));
     }
 
+    // Without its ports, a cluster of the user could be taken for another one.
+    running.iter().try_for_each(OwnCluster::check_readable)?;
+
     let usual = match default {
         DefaultCluster::PortFirst => None,
         DefaultCluster::OwnFirst | DefaultCluster::OwnOnly => running.first(),

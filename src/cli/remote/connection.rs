@@ -164,6 +164,7 @@ impl ConnectionArgs {
         if let Some(servers) = self.explicit_servers()
             && !own.has_any(servers)
         {
+            own.check_readable()?;
             let socket = own.socket.display();
             let reason =
                 format!("{servers} is not a broker of the kafkarium at {socket}: name one cluster");

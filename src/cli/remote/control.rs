@@ -68,8 +68,8 @@ fn describe_wait(command: &Command, socket: &Path) -> String {
         _ => Command::Status(StatusOptions::default()),
     };
     let state = match own_clusters::query_within(socket, &query.to_string(), REASON_TIMEOUT) {
-        Some(reply) => reply.text.replace('\n', "; "),
-        None => format!("no answer at {}", socket.display()),
+        Some(Ok(reply)) => reply.text.replace('\n', "; "),
+        Some(Err(_)) | None => format!("no answer at {}", socket.display()),
     };
     format!("`{}` has not ended ({state})", command.clone().redacted())
 }

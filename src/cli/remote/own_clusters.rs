@@ -5,15 +5,16 @@
 use crate::cli::common::runtime::new_runtime;
 use crate::cli::common::{output, progress};
 use crate::cli::exit::{CliError, ExitStatus};
-use kafkarium_cluster::control_socket::ControlSocketClient;
+use kafkarium_cluster::control_socket::{ControlSocketClient, unreadable_reply_error};
 use kafkarium_cluster::execute::{HostIdentity, HostKind};
-use kafkarium_command::{CommandReplyJson, Reply};
+use kafkarium_command::CommandReplyJson;
 use kafkarium_config::data_dir;
 use kafkarium_live::procfs;
 use kafkarium_net::address::format_host_port;
 use kafkarium_view::BrokerState;
 use serde::Deserialize;
 use serde_json::Value;
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -36,7 +37,14 @@ pub(crate) fn print_cluster(cluster: &str) {
 pub(super) struct OwnCluster {
     pub(super) socket: PathBuf,
     /// Requested only if a command needs them.
-    ports: OnceLock<Option<BrokerPorts>>,
+    ports: OnceLock<Result<BrokerPorts, PortsError>>,
+}
+
+/// Why the ports of a cluster are unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum PortsError {
+    NoAnswer,
+    UnreadableReply,
 }
 
 impl OwnCluster {
@@ -71,16 +79,33 @@ impl OwnCluster {
         variable("KAFKARIUM_DATA").map(|folder| OwnCluster::in_folder(&folder, hint)).transpose()
     }
 
-    /// `None` if no cluster answers at the socket.
+    /// `None` if no cluster answers at the socket, or its reply cannot be read.
     pub(super) fn ports(&self) -> Option<&BrokerPorts> {
-        self.ports.get_or_init(|| BrokerPorts::fetch(&self.socket)).as_ref()
+        self.fetch_ports().as_ref().ok()
+    }
+
+    fn fetch_ports(&self) -> &Result<BrokerPorts, PortsError> {
+        self.ports.get_or_init(|| BrokerPorts::fetch(&self.socket))
+    }
+
+    /// Fails if the cluster reports its ports in a reply that cannot be read.
+    pub(super) fn check_readable(&self) -> Result<(), CliError> {
+        match self.fetch_ports() {
+            Err(PortsError::UnreadableReply) => Err(self.unreadable_reply_error()),
+            Ok(_) | Err(PortsError::NoAnswer) => Ok(()),
+        }
+    }
+
+    /// The error for a reply of this cluster that cannot be read.
+    pub(super) fn unreadable_reply_error(&self) -> CliError {
+        CliError::new(ExitStatus::Unreachable, unreadable_reply_error(&self.socket).to_string())
     }
 
     pub(super) fn is_simulated(&self) -> bool {
         self.ports().is_some_and(|ports| ports.is_simulated)
     }
 
-    /// The id that its brokers report to clients, if the host states it.
+    /// The id that its brokers report to clients, if the host knows it.
     pub(super) fn cluster_id(&self) -> Option<&str> {
         self.ports()?.cluster_id.as_deref()
     }
@@ -119,8 +144,10 @@ impl OwnCluster {
     /// The ports for Kafka's clients.
     ///
     /// # Errors
-    /// If the cluster does not answer, or is simulated.
+    /// If the cluster does not answer, its reply cannot be read, or it is simulated.
     pub(super) fn client_ports(&self) -> Result<&BrokerPorts, CliError> {
+        self.check_readable()?;
+
         let socket = self.socket.display();
         let reason = match self.ports() {
             Some(ports) if !self.is_simulated() => return Ok(ports),
@@ -148,27 +175,33 @@ pub(super) struct BrokerPorts {
 }
 
 impl BrokerPorts {
-    /// `None` if no cluster answers at the socket.
-    fn fetch(socket: &Path) -> Option<BrokerPorts> {
+    /// Requests them from the cluster at the socket.
+    fn fetch(socket: &Path) -> Result<BrokerPorts, PortsError> {
         let host = data_dir::listen_address_of(socket)
             .filter(|ip| !ip.is_unspecified() && *ip != Ipv4Addr::LOCALHOST);
         let mut ports = BrokerPorts { host, ..BrokerPorts::default() };
         let reason = || format!("the kafkarium at {} has not answered", socket.display());
         let reply = progress::with_wait_notice(reason, || {
             query_within(socket, "broker list", ANSWER_TIMEOUT)
-        })?;
+        });
+        let reply = match reply {
+            Some(Ok(reply)) if reply.ok => reply,
+            Some(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
+                return Err(PortsError::UnreadableReply);
+            }
+            _ => return Err(PortsError::NoAnswer),
+        };
 
-        let brokers = reply.data.as_array()?;
-        if let Ok(identity) = HostIdentity::deserialize(&reply.data[0]) {
+        // An attached cluster may not know any broker yet.
+        let brokers = reply.data.as_array().ok_or(PortsError::UnreadableReply)?;
+        if let Some(first) = brokers.first() {
+            let identity =
+                HostIdentity::deserialize(first).map_err(|_| PortsError::UnreadableReply)?;
             ports.is_simulated = identity.host_kind == HostKind::Simulated;
             ports.cluster_id = identity.cluster_id;
-        } else {
-            // An older kafkarium does not state its kind, but only a simulated run has a link.
-            let link = query_within(socket, "url", ANSWER_TIMEOUT)?;
-            ports.is_simulated = link.ok || link.exit_code == Reply::FAILED;
         }
         if ports.is_simulated {
-            return Some(ports);
+            return Ok(ports);
         }
 
         for broker in brokers {
@@ -183,7 +216,7 @@ impl BrokerPorts {
                 _ => ports.down.push(port),
             }
         }
-        Some(ports)
+        Ok(ports)
     }
 
     /// The bootstrap servers without the dead brokers, whose ports another cluster may have taken.
@@ -239,16 +272,16 @@ pub(crate) fn query(socket: &Path, line: &str) -> Option<Value> {
     reply.ok.then(|| reply.data.into_value())
 }
 
-/// The reply to a command, if it comes in time.
+/// The reply to a command or the error of the socket, if either comes in time.
 pub(crate) fn query_within(
     socket: &Path,
     line: &str,
     timeout: Duration,
-) -> Option<CommandReplyJson> {
+) -> Option<io::Result<CommandReplyJson>> {
     let socket = socket.to_owned();
     let line = line.to_owned();
     super::lookup::look_up_within(timeout, move || {
-        ControlSocketClient::connect(&socket).ok()?.execute(&line).ok()
+        Some(ControlSocketClient::connect(&socket).and_then(|mut client| client.execute(&line)))
     })
 }
 
@@ -297,7 +330,7 @@ pub(super) mod tests {
     pub(crate) fn cluster(running: u16, down: u16) -> OwnCluster {
         let ports =
             BrokerPorts { running: vec![running], down: vec![down], ..BrokerPorts::default() };
-        OwnCluster { socket: running.to_string().into(), ports: Some(ports).into() }
+        OwnCluster { socket: running.to_string().into(), ports: Ok(ports).into() }
     }
 
     #[test]

@@ -62,12 +62,9 @@ impl StatusConnectionArgs {
         // The exit code needs the health in `data`.
         let mut reply = control::send(&host, &command, OutputFormat::Json)?;
         if reply.ok && printer.entrance.defaults().fails_if_degraded {
-            match ClusterHealth::deserialize(&reply.data["health"]) {
-                Ok(health) => reply.exit_code = exit_code_of(health),
-                Err(_) => output::print_notice(
-                    "An older kafkarium runs this cluster: the exit code shows its health only with -b.",
-                ),
-            }
+            let health = ClusterHealth::deserialize(&reply.data["health"])
+                .map_err(|_| host.unreadable_reply_error())?;
+            reply.exit_code = exit_code_of(health);
         }
         printer.print(reply)
     }

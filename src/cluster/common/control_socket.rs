@@ -315,8 +315,19 @@ fn write_line(stream: &UnixStream, value: &impl Serialize) -> io::Result<()> {
     line.flush()
 }
 
+/// The error for a reply that is not what this program expects, as from another version. Its kind
+/// is [`io::ErrorKind::InvalidData`].
+pub fn unreadable_reply_error(socket: &Path) -> io::Error {
+    let reason = format!(
+        "the reply of the kafkarium at {} cannot be read: restart that cluster with this version",
+        socket.display()
+    );
+    io::Error::new(io::ErrorKind::InvalidData, reason)
+}
+
 /// A connection to a running kafkarium.
 pub struct ControlSocketClient {
+    path: PathBuf,
     requests: UnixStream,
     responses: BufReader<UnixStream>,
 }
@@ -326,7 +337,7 @@ impl ControlSocketClient {
     pub fn connect(path: &Path) -> io::Result<ControlSocketClient> {
         let requests = UnixStream::connect(path)?;
         let responses = BufReader::new(requests.try_clone()?);
-        Ok(ControlSocketClient { requests, responses })
+        Ok(ControlSocketClient { path: path.to_owned(), requests, responses })
     }
 
     /// Executes one line there and waits for its response, however long it takes.
@@ -354,12 +365,11 @@ impl ControlSocketClient {
             ..ControlSocketRequest::default()
         })?;
 
-        match response.data.as_str() {
-            Some(file) if response.ok => {
-                BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other)
-            }
-            _ => Ok(Err(response)),
+        if !response.ok {
+            return Ok(Err(response));
         }
+        let file = response.data.as_str().and_then(|file| BASE64_STANDARD.decode(file).ok());
+        file.map(Ok).ok_or_else(|| unreadable_reply_error(&self.path))
     }
 
     /// Requests its recent events. `Err`: the error message.
@@ -367,28 +377,28 @@ impl ControlSocketClient {
         let response =
             self.send(&ControlSocketRequest { facts: true, ..ControlSocketRequest::default() })?;
         match response.data.into_value() {
-            Value::Array(events) if response.ok => Ok(Ok(events)),
-            // An older version takes the request for an empty line.
-            _ if response.exit_code == Reply::USAGE => {
-                Ok(Err("the kafkarium that hosts it is too old to report it".to_owned()))
-            }
-            _ => Ok(Err(response.text)),
+            _ if !response.ok => Ok(Err(response.text)),
+            Value::Array(events) => Ok(Ok(events)),
+            _ => Err(unreadable_reply_error(&self.path)),
         }
     }
 
     fn send(&mut self, request: &ControlSocketRequest) -> io::Result<CommandReplyJson> {
         write_line(&self.requests, request)?;
-        let mut response = String::new();
-        if self.responses.read_line(&mut response)? == 0 {
+        let mut response = Vec::new();
+        self.responses.read_until(b'\n', &mut response)?;
+        if !response.ends_with(b"\n") {
             return Err(io::Error::new(
                 io::ErrorKind::UnexpectedEof,
                 "kafkarium ended before it answered",
             ));
         }
 
-        let mut reply: CommandReplyJson = serde_json::from_str(&response)?;
+        let unreadable = |_| unreadable_reply_error(&self.path);
+        let mut reply: CommandReplyJson = serde_json::from_slice(&response).map_err(unreadable)?;
         if !reply.ok {
-            let ResponseErrorCode { error_code } = serde_json::from_str(&response)?;
+            let ResponseErrorCode { error_code } =
+                serde_json::from_slice(&response).map_err(unreadable)?;
             reply.error_code = error_code.map(ErrorCode::from_code);
         }
         Ok(reply)
