@@ -782,7 +782,7 @@ mod tests {
             last_in_sync: Vec::new(),
             damaged: Vec::new(),
         };
-        let partitions = [(0, state)].into_iter().collect();
+        let partitions = [(0, Arc::new(state))].into_iter().collect();
         let topic = TopicImage { name: "orders".to_owned(), id: ORDERS, partitions };
         image.topics.insert(ORDERS, Arc::new(topic));
         let fetch = Request::Fetch(

@@ -1,6 +1,6 @@
 //! The cluster's metadata at an offset of the metadata log. Every broker has an image up to the
-//! offset that it has applied. Only [`MetadataImage::apply`] changes it. Topics are shared by
-//! `Arc`, so a copy costs only what has changed.
+//! offset that it has applied. Only [`MetadataImage::apply`] changes it. Topics and the
+//! states of their partitions are shared by `Arc`, so a change of a copy duplicates only pointers.
 //!
 //! Invariants: `topics` and `topic_ids` have the same topics. Epochs of a partition only rise. The
 //! image depends only on the records that were applied.
@@ -75,17 +75,26 @@ pub struct BrokerImage {
     pub is_controller: bool,
 }
 
+/// A topic with the state of each partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicImage {
     pub name: String,
     pub id: TopicId,
-    pub partitions: BTreeMap<i32, PartitionState>,
+    /// By number. Images that share a state also compare it by its address alone.
+    pub partitions: BTreeMap<i32, Arc<PartitionState>>,
+}
+
+impl TopicImage {
+    /// A partition's state.
+    pub fn partition(&self, number: i32) -> Option<&PartitionState> {
+        self.partitions.get(&number).map(Arc::as_ref)
+    }
 }
 
 impl MetadataImage {
     /// A partition's state.
     pub fn partition(&self, id: PartitionId) -> Option<&PartitionState> {
-        self.topics.get(&id.topic)?.partitions.get(&id.partition)
+        self.topics.get(&id.topic)?.partition(id.partition)
     }
 
     pub fn topic_by_name(&self, name: &str) -> Option<&Arc<TopicImage>> {
@@ -115,7 +124,7 @@ impl MetadataImage {
             topic
                 .partitions
                 .iter()
-                .map(|(number, state)| (PartitionId::new(topic.id, *number), &**topic, state))
+                .map(|(number, state)| (PartitionId::new(topic.id, *number), &**topic, &**state))
         })
     }
 
@@ -194,7 +203,8 @@ impl MetadataImage {
             MetadataRecord::RemoveTopic { id } => self.remove_topic(*id, delta),
             MetadataRecord::Partition { topic, partition, state } => {
                 delta.partitions.insert(PartitionId::new(*topic, *partition));
-                let before = self.topic_mut(*topic).partitions.insert(*partition, state.clone());
+                let state = Arc::new(state.clone());
+                let before = self.topic_mut(*topic).partitions.insert(*partition, state);
                 assert!(before.is_none(), "a partition is made once");
             }
             MetadataRecord::PartitionChange { topic, partition, state } => {
@@ -299,7 +309,7 @@ impl MetadataImage {
     }
 
     fn change_partition(&mut self, topic: TopicId, partition: i32, state: &PartitionState) {
-        let before = self.topic_mut(topic).partitions.insert(partition, state.clone());
+        let before = self.topic_mut(topic).partitions.insert(partition, Arc::new(state.clone()));
         let before = before.expect("a changed partition was there");
         assert!(before.partition_epoch < state.partition_epoch, "partition epochs rise");
         assert!(before.leader_epoch <= state.leader_epoch, "leader epochs do not fall");
@@ -537,6 +547,32 @@ mod tests {
         let removed = MetadataImage::diff(&image, &MetadataImage::default());
         assert_eq!(removed.removed_topics.len(), 1);
         assert_eq!(removed.brokers, BTreeSet::from([broker(1)]));
+    }
+
+    #[test]
+    fn a_change_of_a_copy_leaves_the_original_and_shares_its_other_partitions() {
+        let (mut original, _) = sample();
+        let topic = original.topic_ids["orders"];
+        let state = PartitionState::new(vec![broker(1)], vec![broker(1)]);
+        let added = MetadataRecord::Partition { topic, partition: 1, state: state.clone() };
+        original.apply(10, 1, &added, &mut MetadataDelta::default());
+
+        let mut copy = original.clone();
+        let changed = PartitionState { partition_epoch: 1, ..state.clone() };
+        let change =
+            MetadataRecord::PartitionChange { topic, partition: 1, state: changed.clone() };
+        copy.apply(11, 1, &change, &mut MetadataDelta::default());
+
+        let [before, after] = [&original, &copy].map(|image| &image.topics[&topic]);
+        assert_eq!((before.partition(1), after.partition(1)), (Some(&state), Some(&changed)));
+        assert!(Arc::ptr_eq(&before.partitions[&0], &after.partitions[&0]));
+
+        // An image from a snapshot shares nothing, and has the same difference.
+        let restored = MetadataImage::from_snapshot_bytes(&original.to_snapshot_bytes());
+        for before in [original, restored.expect("it was just written")] {
+            let delta = MetadataImage::diff(&before, &copy);
+            assert_eq!(delta.partitions, [PartitionId::new(topic, 1)].into());
+        }
     }
 
     #[test]

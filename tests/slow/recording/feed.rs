@@ -55,7 +55,7 @@ impl SnapshotFeed {
             };
             let state = |number: usize| PartitionState::new(replicas(number), replicas(number));
             let partitions = (0..count)
-                .map(|number| (i32::try_from(number).expect("few"), state(number)))
+                .map(|number| (i32::try_from(number).expect("few"), Arc::new(state(number))))
                 .collect();
             image.topic_ids.insert(name.clone(), id);
             image.topics.insert(id, Arc::new(TopicImage { name, id, partitions }));

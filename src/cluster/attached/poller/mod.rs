@@ -771,7 +771,7 @@ impl ClusterPoller {
         let mut found = PartitionsByTopic::new();
         for id in ids {
             let Some(topic) = self.remote.image.topics.get(&id.topic) else { continue };
-            if topic.partitions.get(&id.partition).is_some_and(&is_included) {
+            if topic.partition(id.partition).is_some_and(&is_included) {
                 found.entry(&topic.name).or_default().push(id.partition);
             }
         }

@@ -365,8 +365,8 @@ impl PolledClusterState {
         };
         let partition = |reported: &MetadataResponsePartition| {
             let number = reported.partition_index;
-            let before = known.and_then(|known| known.partitions.get(&number));
-            (number, to_partition_state(reported, before, is_down))
+            let before = known.and_then(|known| known.partition(number));
+            (number, Arc::new(to_partition_state(reported, before, is_down)))
         };
         let partitions = reported.partitions.iter().map(partition).collect();
 

@@ -705,7 +705,7 @@ impl PolledClusterState {
         self.update_image(|image| {
             for (id, state) in changed {
                 if let Some(topic) = image.topics.get_mut(&id.topic) {
-                    Arc::make_mut(topic).partitions.insert(id.partition, state);
+                    Arc::make_mut(topic).partitions.insert(id.partition, Arc::new(state));
                 }
             }
         });

@@ -304,7 +304,8 @@ mod tests {
         let id = partition_of_topic(1);
         let mut image = image_with(id, 1);
         let topic = Arc::make_mut(image.topics.get_mut(&id.topic).expect("a topic"));
-        topic.partitions.get_mut(&0).expect("a partition").replicas.push(BrokerId(2));
+        let state = Arc::make_mut(topic.partitions.get_mut(&0).expect("a partition"));
+        state.replicas.push(BrokerId(2));
 
         let mut audit = AckAudit::new(100);
         for offset in [0, 10, 20] {

@@ -867,8 +867,8 @@ mod tests {
 
     /// Metadata with a single partition.
     pub(super) fn image_with(id: PartitionId, end_offset: i64) -> MetadataImage {
-        let partitions =
-            [(id.partition, PartitionState::new(vec![BrokerId(1)], vec![BrokerId(1)]))].into();
+        let state = PartitionState::new(vec![BrokerId(1)], vec![BrokerId(1)]);
+        let partitions = [(id.partition, state.into())].into();
         let topic = TopicImage { name: "orders".to_owned(), id: id.topic, partitions };
         MetadataImage {
             topics: [(id.topic, topic.into())].into(),

@@ -48,7 +48,7 @@ impl NewestAppliedMetadata {
     ) -> impl Iterator<Item = (PartitionId, &'a TopicImage, &'a PartitionState)> {
         change.delta.partitions.iter().filter_map(|id| {
             let topic = self.image.topics.get(&id.topic)?;
-            Some((*id, &**topic, topic.partitions.get(&id.partition)?))
+            Some((*id, &**topic, topic.partition(id.partition)?))
         })
     }
 

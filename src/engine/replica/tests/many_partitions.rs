@@ -10,7 +10,7 @@ fn idle_world(partitions: i32) -> World {
         ids(&[first + 1, (first + 1) % 3 + 1, (first + 2) % 3 + 1])
     };
     let all = (0..partitions).map(|partition| {
-        (partition, PartitionState::new(replicas(partition), replicas(partition)))
+        (partition, Arc::new(PartitionState::new(replicas(partition), replicas(partition))))
     });
     let topic = TopicImage { name: TOPIC_NAME.to_owned(), id: TOPIC, partitions: all.collect() };
     world.fixture.image.topics.insert(TOPIC, Arc::new(topic));

@@ -235,7 +235,7 @@ impl World {
             damaged: Vec::new(),
             replicas,
         };
-        Arc::make_mut(topic).partitions.insert(id.partition, state);
+        Arc::make_mut(topic).partitions.insert(id.partition, Arc::new(state));
         self.publish(MetadataDelta { partitions: [id].into(), ..MetadataDelta::default() });
     }
 
@@ -247,7 +247,8 @@ impl World {
     fn change_partition(&mut self, id: PartitionId, change: impl FnOnce(&mut PartitionState)) {
         let topic =
             Arc::make_mut(self.fixture.image.topics.get_mut(&id.topic).expect("the topic exists"));
-        let state = topic.partitions.get_mut(&id.partition).expect("the partition exists");
+        let state =
+            Arc::make_mut(topic.partitions.get_mut(&id.partition).expect("the partition exists"));
         let old_leader = state.leader;
         change(state);
         state.partition_epoch += 1;

@@ -709,7 +709,7 @@ fn many_partitions_are_led_with_one_request_for_their_isr() {
     let all: Vec<PartitionId> =
         (0..20).map(|partition| PartitionId::new(TOPIC, partition)).collect();
     let topic = Arc::make_mut(world.fixture.image.topics.get_mut(&TOPIC).expect("the topic"));
-    for state in topic.partitions.values_mut() {
+    for state in topic.partitions.values_mut().map(Arc::make_mut) {
         state.isr = ids(&[1]);
         state.partition_epoch += 1;
     }

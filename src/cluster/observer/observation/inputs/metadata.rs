@@ -53,7 +53,7 @@ impl Observer {
         let mut last_min_isr: Option<(&str, i32)> = None;
         for id in &delta.partitions {
             let Some(topic) = newest.topics.get(&id.topic) else { continue };
-            let Some(state) = topic.partitions.get(&id.partition) else {
+            let Some(state) = topic.partition(id.partition) else {
                 self.partitions.remove_partition(*id);
                 self.outages.end(*id, self.timeline.now_ms(), self.timeline.events_mut());
                 continue;

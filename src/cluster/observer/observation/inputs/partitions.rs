@@ -167,12 +167,7 @@ impl Observer {
         let now_ms = self.timeline.now_ms();
         for (id, since_ms) in self.elections.uncommitted().clone() {
             let is_overdue = now_ms >= since_ms + UNCOMMITTED_MAX_MS;
-            let committed = self
-                .metadata
-                .image()
-                .topics
-                .get(&id.topic)
-                .and_then(|topic| topic.partitions.get(&id.partition));
+            let committed = self.metadata.image().partition(id);
             let reported_epoch =
                 self.partitions.get(id).map(|partition| partition.state.leader_epoch);
 

@@ -114,8 +114,9 @@ impl FakeHost {
         let replicas = |number: i32| {
             (0..3).map(|index| broker_id((number + index) % 3 + 1)).collect::<Vec<_>>()
         };
-        let states = (0..partitions)
-            .map(|number| (number, PartitionState::new(replicas(number), replicas(number))));
+        let states = (0..partitions).map(|number| {
+            (number, Arc::new(PartitionState::new(replicas(number), replicas(number))))
+        });
         let image = TopicImage { name: name.into(), id: topic, partitions: states.collect() };
         self.image.topics.insert(topic, Arc::new(image));
         self.image.topic_ids.insert(name.into(), topic);
@@ -124,7 +125,7 @@ impl FakeHost {
 
     fn change(&mut self, id: PartitionId, change: impl FnOnce(&mut PartitionState)) {
         let topic = Arc::make_mut(self.image.topics.get_mut(&id.topic).expect("the topic"));
-        let state = topic.partitions.get_mut(&id.partition).expect("the partition");
+        let state = Arc::make_mut(topic.partitions.get_mut(&id.partition).expect("the partition"));
         change(state);
         state.partition_epoch += 1;
         self.image.end_offset += 1;
