@@ -248,6 +248,7 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
         let slots = window_ms.div_ceil(self.every_ms).max(1);
         let have = self.len() as u64;
 
+        let mut samples = Vec::new();
         let column = |index: u64| {
             // Counted back from the newest sample, so that the last column ends there.
             let back = |index: u64| slots - slots * index / columns as u64;
@@ -255,7 +256,8 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
             let to = back(index + 1).min(back(index).saturating_sub(1));
 
             let index_of = |back: u64| usize::try_from(have.saturating_sub(back)).unwrap_or(0);
-            let samples: Vec<T> = self.range(index_of(from), index_of(to)).collect();
+            samples.clear();
+            samples.extend(self.range(index_of(from), index_of(to)));
             if from > have && samples.is_empty() { T::default() } else { fold(&samples) }
         };
         (0..columns as u64).map(column).collect()

@@ -149,11 +149,10 @@ struct PipelineApplicationBuilder<'a> {
     processes: BTreeSet<LocalProcess>,
     guessed: Option<String>,
     reads: BTreeMap<Arc<str>, PipelineEdge>,
-    writes: BTreeMap<Arc<str>, PipelineEdge>,
-    /// The traffic of each of its clients that reads, with the topic.
-    inputs: Vec<(Arc<str>, &'a ClientTopicTraffic)>,
-    /// When it last wrote to each topic.
-    written_ms: BTreeMap<Arc<str>, u64>,
+    /// The traffic of each of its clients that reads, by topic.
+    inputs: BTreeMap<Arc<str>, Vec<&'a ClientTopicTraffic>>,
+    /// The traffic of each of its clients that writes, with the topic.
+    outputs: Vec<(Arc<str>, &'a ClientTopicTraffic)>,
     pause_ms: u64,
     throttle_ms: u64,
     measured: ClientMetrics,
@@ -376,9 +375,12 @@ impl<'a> PipelineGraphBuilder<'a> {
     /// Adds the traffic of a client to the edges of its applications.
     fn add_client(&mut self, key: &'a ObservedClientKey, client: &'a ObservedClient) {
         let groups = self.client_groups(key, client);
+        let is_connect_worker = self.connect_worker_of(key).is_some();
+
+        let mut outputs = Vec::new();
         for ((id, direction), stream) in &client.streams {
             let Some(topic) = self.user_topic_name(*id) else { continue };
-            if self.connect_worker_of(key).is_some() {
+            if is_connect_worker {
                 self.connect_topics.insert(Arc::clone(&topic));
             }
 
@@ -386,17 +388,19 @@ impl<'a> PipelineGraphBuilder<'a> {
                 .last_transfer_ms()
                 .is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
             match direction {
-                TopicTrafficDirection::Writes if is_recent => {
-                    let owner = self.application_of_producer(key, client, &groups);
-                    let samples = self.input.samples;
-                    self.application_builder_for(owner, key, client)
-                        .add_write(&topic, stream, samples);
-                }
+                TopicTrafficDirection::Writes if is_recent => outputs.push((topic, &**stream)),
                 TopicTrafficDirection::Writes => {}
                 TopicTrafficDirection::Reads => {
                     self.add_reads(key, client, &groups, &topic, stream)
                 }
             }
+        }
+
+        // All writes of a client belong to one application.
+        if !outputs.is_empty() {
+            let owner = self.application_of_producer(key, client, &groups);
+            let samples = self.input.samples;
+            self.application_builder_for(owner, key, client).add_writes(outputs, samples);
         }
     }
 
@@ -584,91 +588,105 @@ impl<'a> PipelineGraphBuilder<'a> {
         let drafts = self
             .applications
             .into_iter()
-            .filter(|(_, draft)| !draft.reads.is_empty() || !draft.writes.is_empty());
+            .filter(|(_, draft)| !draft.reads.is_empty() || !draft.outputs.is_empty());
         let mut applications: Vec<PipelineApplication> =
             drafts.map(|(name, draft)| draft.finish(name, input)).collect();
 
-        let topics = collect_topics(&applications, input);
-        mark_own_topics(&mut applications, &self.connect_topics);
+        let uses = sorted_topic_uses(&applications);
+        let mut topics = Vec::new();
+        let mut own_topics = self.connect_topics.clone();
+        for uses in uses.chunk_by(|one, next| one.edge.topic == next.edge.topic) {
+            topics.push(describe_topic(uses, input));
+            if is_own_topic(uses) {
+                own_topics.insert(Arc::clone(&uses[0].edge.topic));
+            }
+        }
+
+        for application in &mut applications {
+            mark_own_edges(application, &own_topics, &self.connect_topics);
+        }
         let bottleneck = find_bottleneck(&applications, input.groups);
         PipelineGraph { bottleneck, applications, topics }
     }
 }
 
-/// The topics that the applications use, in the order of their names.
-fn collect_topics(
-    applications: &[PipelineApplication],
-    input: &PipelineGraphInput,
-) -> Vec<PipelineTopic> {
-    let mut topics: BTreeMap<Arc<str>, PipelineTopic> = BTreeMap::new();
+/// An application that reads or writes a topic.
+struct TopicUse<'a> {
+    application: &'a PipelineApplication,
+    direction: TopicTrafficDirection,
+    edge: &'a PipelineEdge,
+}
+
+/// All edges, in the order of the names of their topics.
+fn sorted_topic_uses(applications: &[PipelineApplication]) -> Vec<TopicUse<'_>> {
+    let mut uses = Vec::new();
     for application in applications {
-        for edge in application.reads.iter().chain(&application.writes) {
-            let name = Arc::clone(&edge.topic);
-            topics.entry(Arc::clone(&name)).or_insert_with(|| {
-                let partitions =
-                    input.image.topic_by_name(&name).map_or(0, |topic| topic.partitions.len());
-                let known = (input.topic)(&name).unwrap_or_default();
-                PipelineTopic { name, partitions, ..known }
-            });
-        }
-
-        // A topic without measurements of its own gets the sum of its writers' rates.
-        for edge in &application.writes {
-            if let Some(topic) =
-                topics.get_mut(&edge.topic).filter(|topic| topic.history.is_empty())
-            {
-                topic.records_per_s += edge.records_per_s.unwrap_or_default();
-            }
-        }
-    }
-    topics.into_values().collect()
-}
-
-/// The applications that use a topic, by their index.
-#[derive(Default)]
-struct TopicUsers {
-    writers: BTreeSet<usize>,
-    readers: BTreeSet<usize>,
-}
-
-/// Marks the edges to topics that are internal to their application, which the console folds into
-/// it.
-fn mark_own_topics(applications: &mut [PipelineApplication], connect_topics: &BTreeSet<Arc<str>>) {
-    let mut users: BTreeMap<Arc<str>, TopicUsers> = BTreeMap::new();
-    for (index, application) in applications.iter().enumerate() {
-        for edge in &application.writes {
-            users.entry(Arc::clone(&edge.topic)).or_default().writers.insert(index);
-        }
-        for edge in &application.reads {
-            users.entry(Arc::clone(&edge.topic)).or_default().readers.insert(index);
+        for (direction, edges) in [
+            (TopicTrafficDirection::Reads, &application.reads),
+            (TopicTrafficDirection::Writes, &application.writes),
+        ] {
+            uses.extend(edges.iter().map(|edge| TopicUse { application, direction, edge }));
         }
     }
 
-    let is_state = |application: &PipelineApplication, topic: &Arc<str>| {
-        application.kind == ApplicationFramework::Streams
-            && names::is_streams_internal_topic(topic, &application.name)
-    };
-    let is_own = |application: &PipelineApplication, topic: &Arc<str>| {
-        let Some(TopicUsers { writers, readers }) = users.get(topic) else { return false };
+    // The edges of each application are in order already, which the stable sort makes use of.
+    uses.sort_by_key(|one| &one.edge.topic);
+    uses
+}
+
+/// A topic, from all its uses. There is at least one.
+fn describe_topic(uses: &[TopicUse], input: &PipelineGraphInput) -> PipelineTopic {
+    let name = Arc::clone(&uses[0].edge.topic);
+    let partitions = input.image.topic_by_name(&name).map_or(0, |topic| topic.partitions.len());
+    let mut known = (input.topic)(&name).unwrap_or_default();
+
+    // A topic without measurements of its own gets the sum of its writers' rates.
+    if known.history.is_empty() {
+        for write in uses.iter().filter(|one| one.direction == TopicTrafficDirection::Writes) {
+            known.records_per_s += write.edge.records_per_s.unwrap_or_default();
+        }
+    }
+    PipelineTopic { name, partitions, ..known }
+}
+
+/// Whether a topic with these uses is internal to one application.
+fn is_own_topic(uses: &[TopicUse]) -> bool {
+    match uses {
         // Changelog topics are read only to restore state.
-        let has_no_other_reader =
-            writers == readers || (is_state(application, topic) && readers.is_empty());
-        (writers.len() == 1 && has_no_other_reader) || connect_topics.contains(topic)
-    };
-
-    for application in applications {
-        let topics = || application.reads.iter().chain(&application.writes).map(|edge| &edge.topic);
-        let mut own: BTreeSet<Arc<str>> =
-            topics().filter(|topic| is_own(application, topic)).cloned().collect();
-
-        // An application that uses no other topic would not be shown at all.
-        if topics().all(|topic| own.contains(topic)) {
-            own.retain(|topic| connect_topics.contains(topic) || is_state(application, topic));
+        [only] => {
+            only.direction == TopicTrafficDirection::Writes
+                && is_state_topic(only.application, &only.edge.topic)
         }
+        // An application has at most one edge in each direction.
+        [one, other] => one.application.name == other.application.name,
+        _ => false,
+    }
+}
 
-        for edge in application.reads.iter_mut().chain(&mut application.writes) {
-            edge.own = own.contains(&edge.topic);
-        }
+/// Whether an application of Kafka Streams has created a topic for itself.
+fn is_state_topic(application: &PipelineApplication, topic: &str) -> bool {
+    application.kind == ApplicationFramework::Streams
+        && names::is_streams_internal_topic(topic, &application.name)
+}
+
+/// Marks the edges to topics that are internal to an application, which the console folds into it.
+/// `own_topics` are those of all applications, and include `connect_topics`.
+fn mark_own_edges(
+    application: &mut PipelineApplication,
+    own_topics: &BTreeSet<Arc<str>>,
+    connect_topics: &BTreeSet<Arc<str>>,
+) {
+    let topics = || application.reads.iter().chain(&application.writes).map(|edge| &edge.topic);
+    let mut own: BTreeSet<Arc<str>> =
+        topics().filter(|topic| own_topics.contains(*topic)).cloned().collect();
+
+    // An application that uses no other topic would not be shown at all.
+    if topics().all(|topic| own.contains(topic)) {
+        own.retain(|topic| connect_topics.contains(topic) || is_state_topic(application, topic));
+    }
+
+    for edge in application.reads.iter_mut().chain(&mut application.writes) {
+        edge.own = own.contains(&edge.topic);
     }
 }
 
@@ -680,22 +698,23 @@ impl<'a> PipelineApplicationBuilder<'a> {
         share: u64,
         samples: usize,
     ) {
-        add_to_edge(&mut self.reads, topic, stream, share);
+        let new = || PipelineEdge { topic: Arc::clone(topic), ..PipelineEdge::default() };
+        add_to_edge(self.reads.entry(Arc::clone(topic)).or_insert_with(new), stream, share);
         accumulate_rate_history(&mut self.read_history, stream, share, samples);
-        self.inputs.push((Arc::clone(topic), stream));
+        self.inputs.entry(Arc::clone(topic)).or_default().push(stream);
     }
 
-    fn add_write(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, samples: usize) {
-        add_to_edge(&mut self.writes, topic, stream, 1);
-        accumulate_rate_history(&mut self.write_history, stream, 1, samples);
-        let written_ms = self.written_ms.entry(Arc::clone(topic)).or_default();
-        *written_ms = (*written_ms).max(stream.last_transfer_ms().unwrap_or(0));
+    fn add_writes(&mut self, outputs: Vec<(Arc<str>, &'a ClientTopicTraffic)>, samples: usize) {
+        for (_, stream) in &outputs {
+            accumulate_rate_history(&mut self.write_history, stream, 1, samples);
+        }
+        self.outputs.extend(outputs);
     }
 
     /// The application, with the rate of each topic that it reads and the age of the records on
     /// each edge.
     fn finish(self, name: Arc<str>, input: &PipelineGraphInput) -> PipelineApplication {
-        let PipelineApplicationBuilder { inputs, written_ms, .. } = self;
+        let PipelineApplicationBuilder { inputs, mut outputs, .. } = self;
         let is_counted = input.flows.counted_since_ms().is_some();
 
         let read = |edge: PipelineEdge| {
@@ -704,9 +723,8 @@ impl<'a> PipelineApplicationBuilder<'a> {
             } else {
                 edge.commits_per_s
             });
-            let of_topic = inputs.iter().filter(|(topic, _)| *topic == edge.topic);
-            let last =
-                of_topic.filter_map(|(_, stream)| stream.last_transfer_before(u64::MAX)).max();
+            let of_topic = inputs.get(&edge.topic).into_iter().flatten();
+            let last = of_topic.filter_map(|stream| stream.last_transfer_before(u64::MAX)).max();
             // Clients fetch ahead, so records of a group that lags are much older when it processes
             // them.
             let behind_ms = edge.age_ms.filter(|behind_ms| *behind_ms >= LAG_AGE_MIN_MS);
@@ -716,18 +734,25 @@ impl<'a> PipelineApplicationBuilder<'a> {
             PipelineEdge { records_per_s: rate, age_ms: behind_ms.or(fetched_ms), ..edge }
         };
 
-        let written = |edge: PipelineEdge| {
-            // The last written record was made from the last record that was read before it.
-            let at_ms = written_ms.get(&edge.topic).copied().unwrap_or(0);
-            let last =
-                inputs.iter().filter_map(|(_, stream)| stream.last_transfer_before(at_ms)).max();
-            PipelineEdge {
-                age_ms: last.and_then(|(_, timestamp_ms)| {
-                    age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)
-                }),
-                ..edge
+        outputs.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+        let mut writes = Vec::new();
+        for of_topic in outputs.chunk_by(|(one, _), (next, _)| one == next) {
+            let topic = Arc::clone(&of_topic[0].0);
+            let mut edge = PipelineEdge { topic, ..PipelineEdge::default() };
+            let mut at_ms = 0;
+            for (_, stream) in of_topic {
+                add_to_edge(&mut edge, stream, 1);
+                at_ms = at_ms.max(stream.last_transfer_ms().unwrap_or(0));
             }
-        };
+
+            // The last written record was made from the last record that was read before it.
+            let streams = inputs.values().flatten();
+            let last = streams.filter_map(|stream| stream.last_transfer_before(at_ms)).max();
+            edge.age_ms = last.and_then(|(_, timestamp_ms)| {
+                age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)
+            });
+            writes.push(edge);
+        }
 
         PipelineApplication {
             name,
@@ -743,7 +768,7 @@ impl<'a> PipelineApplicationBuilder<'a> {
             processes: self.processes.into_iter().collect(),
             guessed: self.guessed,
             reads: self.reads.into_values().map(read).collect(),
-            writes: self.writes.into_values().map(written).collect(),
+            writes,
             pause_ms: self.pause_ms,
             throttle_ms: self.throttle_ms,
             measured: self.measured,
@@ -752,14 +777,7 @@ impl<'a> PipelineApplicationBuilder<'a> {
 }
 
 /// Adds a client's share of a stream to an edge.
-fn add_to_edge(
-    edges: &mut BTreeMap<Arc<str>, PipelineEdge>,
-    topic: &Arc<str>,
-    stream: &ClientTopicTraffic,
-    share: u64,
-) {
-    let new = || PipelineEdge { topic: Arc::clone(topic), ..PipelineEdge::default() };
-    let edge = edges.entry(Arc::clone(topic)).or_insert_with(new);
+fn add_to_edge(edge: &mut PipelineEdge, stream: &ClientTopicTraffic, share: u64) {
     *edge.records_per_s.get_or_insert_default() += stream.records_per_s().scaled(1, share);
     *edge.bytes_per_s.get_or_insert(0) += stream.bytes_per_s() / share;
 }

@@ -608,3 +608,48 @@ fn a_program_that_writes_and_reads_one_topic_is_shown() {
     let found = graph_of(&[script], &[group("my-app", &["rdkafka"], &[("__mine", 0)])]);
     assert_eq!(describe_shared(&found), ["my-app: __mine 10 > __mine 10"]);
 }
+
+#[test]
+fn each_topic_is_listed_once_with_the_sum_of_its_writers() {
+    let client = |id, pid, writes| FakeClient { id, pid, writes, ..FakeClient::default() };
+    let found = graph_of(
+        &[
+            client("shop", Some(1), &[("orders", 100), ("returns", 20)]),
+            client("shop", Some(2), &[("orders", 200), ("big-orders", 50)]),
+            client("till", None, &[("orders", 400)]),
+            FakeClient { id: "audit", reads: &[("returns", 20)], ..FakeClient::default() },
+        ],
+        &[],
+    );
+    assert_eq!(
+        describe(&found),
+        [
+            "audit: returns 20 > ",
+            "shop:  > big-orders 50, orders 300, returns 20",
+            "till:  > orders 400"
+        ]
+    );
+
+    let topics = found.topics.iter().map(|topic| format!("{} {}", topic.name, topic.records_per_s));
+    assert_eq!(Vec::from_iter(topics), ["big-orders 50", "orders 700", "returns 20"]);
+}
+
+#[test]
+fn a_topic_belongs_to_an_application_until_another_one_uses_it() {
+    let worker = || FakeClient {
+        id: "worker",
+        reads: &[("orders", 100), ("returns", 10)],
+        writes: &[("big-orders", 10), ("returns", 10)],
+        ..FakeClient::default()
+    };
+    let own_topics = |other: FakeClient| {
+        let found = graph_of(&[worker(), other], &[]);
+        let edges = found.applications.iter().flat_map(|one| one.reads.iter().chain(&one.writes));
+        Vec::from_iter(edges.filter(|edge| edge.own).map(|edge| edge.topic.to_string()))
+    };
+    let other = |reads, writes| FakeClient { id: "shop", reads, writes, ..FakeClient::default() };
+
+    assert_eq!(own_topics(other(&[], &[("orders", 100)])), ["returns", "returns"]);
+    assert!(own_topics(other(&[], &[("returns", 10)])).is_empty());
+    assert!(own_topics(other(&[("returns", 10)], &[])).is_empty());
+}

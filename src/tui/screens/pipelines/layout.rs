@@ -13,6 +13,7 @@
 use super::SelectablePipelineNode;
 use kafkarium_view::{PipelineGraph, Rate};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// How often the rows are aligned, in each direction.
 const SWEEPS: usize = 3;
@@ -68,6 +69,43 @@ pub(super) struct PipelineGraphLayout {
     pub omitted: usize,
 }
 
+/// All that a layout depends on: the applications that get a place, and their topics.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct PipelineGraphShape {
+    applications: Vec<ShownApplication>,
+    /// The number of applications without a place.
+    omitted: usize,
+}
+
+/// An application that gets a place.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct ShownApplication {
+    name: Arc<str>,
+    /// Its edges, each with its topic, except those to topics of its own.
+    lines: Vec<(PipelineEdgeId, Arc<str>)>,
+}
+
+impl PipelineGraphShape {
+    /// The shape of a graph, which has none of its numbers.
+    pub(super) fn of(pipelines: &PipelineGraph) -> PipelineGraphShape {
+        let mut applications = Vec::new();
+        for application in shown_applications(pipelines) {
+            let one = &pipelines.applications[application];
+            let mut lines = Vec::new();
+            for (reads, edges) in [(true, &one.reads), (false, &one.writes)] {
+                for (index, edge) in edges.iter().enumerate().filter(|(_, edge)| !edge.own) {
+                    let line = PipelineEdgeId { application, reads, edge: index };
+                    lines.push((line, Arc::clone(&edge.topic)));
+                }
+            }
+            applications.push(ShownApplication { name: Arc::clone(&one.name), lines });
+        }
+
+        let omitted = pipelines.applications.len() - applications.len();
+        PipelineGraphShape { applications, omitted }
+    }
+}
+
 /// The graph with its nodes identified by their indexes.
 struct IndexedPipelineGraph {
     nodes: Vec<SelectablePipelineNode>,
@@ -89,7 +127,7 @@ fn shown_applications(pipelines: &PipelineGraph) -> Vec<usize> {
         return applications;
     }
 
-    applications.sort_by_key(|index| {
+    applications.sort_by_cached_key(|index| {
         let application = &pipelines.applications[*index];
         let edges = application.reads.iter().chain(&application.writes);
         let lag = edges.clone().filter_map(|edge| edge.waits.lower_bound()).max();
@@ -100,12 +138,8 @@ fn shown_applications(pipelines: &PipelineGraph) -> Vec<usize> {
     applications
 }
 
-/// Numbers the applications and their topics, except the topics that are an application's own. Also
-/// returns how many applications are left out.
-fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
-    let applications = shown_applications(pipelines);
-    let left_out = pipelines.applications.len() - applications.len();
-
+/// Numbers the applications and their topics.
+fn build_graph(shape: &PipelineGraphShape) -> IndexedPipelineGraph {
     let mut numbers: BTreeMap<SelectablePipelineNode, usize> = BTreeMap::new();
     let mut graph = IndexedPipelineGraph { nodes: Vec::new(), edges: Vec::new() };
     let mut number_of = |node: SelectablePipelineNode, nodes: &mut Vec<SelectablePipelineNode>| {
@@ -115,22 +149,15 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
         })
     };
 
-    for application in applications {
-        let one = &pipelines.applications[application];
-        let own =
-            number_of(SelectablePipelineNode::Application(one.name.clone()), &mut graph.nodes);
-
-        for (reads, edges) in [(true, &one.reads), (false, &one.writes)] {
-            for (index, edge) in edges.iter().enumerate().filter(|(_, edge)| !edge.own) {
-                let topic =
-                    number_of(SelectablePipelineNode::Topic(edge.topic.clone()), &mut graph.nodes);
-                let (from, to) = if reads { (topic, own) } else { (own, topic) };
-                let line = PipelineEdgeId { application, reads, edge: index };
-                graph.edges.push(IndexedEdge { from, to, line });
-            }
+    for ShownApplication { name, lines } in &shape.applications {
+        let own = number_of(SelectablePipelineNode::Application(name.clone()), &mut graph.nodes);
+        for (line, topic) in lines {
+            let topic = number_of(SelectablePipelineNode::Topic(topic.clone()), &mut graph.nodes);
+            let (from, to) = if line.reads { (topic, own) } else { (own, topic) };
+            graph.edges.push(IndexedEdge { from, to, line: line.clone() });
         }
     }
-    (graph, left_out)
+    graph
 }
 
 /// Removes and returns the edges that close a cycle: in a depth-first search, those that lead to a
@@ -226,8 +253,8 @@ fn assign_layers(graph: &IndexedPipelineGraph) -> Vec<usize> {
 
 impl PipelineGraphLayout {
     /// Gives each node a column by its distance from the sources, and a row near its neighbours.
-    pub(super) fn new(pipelines: &PipelineGraph) -> PipelineGraphLayout {
-        let (mut graph, omitted) = build_graph(pipelines);
+    pub(super) fn new(shape: &PipelineGraphShape) -> PipelineGraphLayout {
+        let mut graph = build_graph(shape);
         let back_edges = remove_back_edges(&mut graph);
         let layers = assign_layers(&graph);
 
@@ -239,7 +266,7 @@ impl PipelineGraphLayout {
         let mut plan = PipelineGraphLayout {
             slots: graph.nodes.iter().zip(&layers).map(slot).collect(),
             back_edges,
-            omitted,
+            omitted: shape.omitted,
             columns: layers.iter().max().map_or(0, |last| last + 1),
             ..PipelineGraphLayout::default()
         };
@@ -341,12 +368,16 @@ impl PipelineGraphLayout {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use kafkarium_view::{PipelineApplication, PipelineEdge, PipelineTopic};
-    use std::sync::Arc;
 
-    fn pipelines(applications: &[(&str, &[&str], &[&str])]) -> PipelineGraph {
+    fn layout_of(pipelines: &PipelineGraph) -> PipelineGraphLayout {
+        PipelineGraphLayout::new(&PipelineGraphShape::of(pipelines))
+    }
+
+    /// A graph of applications, each with the topics that it reads and those that it writes.
+    pub(crate) fn pipelines(applications: &[(&str, &[&str], &[&str])]) -> PipelineGraph {
         let edges = |topics: &[&str]| -> Vec<PipelineEdge> {
             topics
                 .iter()
@@ -385,7 +416,7 @@ mod tests {
 
     #[test]
     fn data_flow_from_left_to_right_and_straight() {
-        let plan = PipelineGraphLayout::new(&pipelines(&[
+        let plan = layout_of(&pipelines(&[
             ("shop", &[], &["orders"]),
             ("enrich", &["orders"], &["big-orders"]),
             ("mail", &["big-orders"], &[]),
@@ -397,7 +428,7 @@ mod tests {
 
     #[test]
     fn nodes_and_passing_edges_never_share_a_slot() {
-        let plan = PipelineGraphLayout::new(&pipelines(&[
+        let plan = layout_of(&pipelines(&[
             ("a", &[], &["t1", "t2", "t3"]),
             ("b", &["t1", "t2"], &["t4"]),
             ("c", &["t4", "t1"], &["t5"]),
@@ -417,7 +448,7 @@ mod tests {
 
     #[test]
     fn back_edges_have_no_line() {
-        let plan = PipelineGraphLayout::new(&pipelines(&[
+        let plan = layout_of(&pipelines(&[
             ("a", &["t", "retry"], &["retry"]),
             ("b", &["x"], &["y"]),
             ("c", &["y"], &["x"]),
@@ -431,11 +462,8 @@ mod tests {
         let names: Vec<String> = (0..500).map(|number| format!("app-{number}")).collect();
         let many: Vec<(&str, &[&str], &[&str])> =
             names.iter().map(|name| (name.as_str(), &[][..], &["t"][..])).collect();
-        let plan = PipelineGraphLayout::new(&pipelines(&many));
+        let plan = layout_of(&pipelines(&many));
         assert_eq!(plan.omitted, 500 - NODES_MAX / 2);
-        assert_eq!(
-            PipelineGraphLayout::new(&PipelineGraph::default()),
-            PipelineGraphLayout::default()
-        );
+        assert_eq!(layout_of(&PipelineGraph::default()), PipelineGraphLayout::default());
     }
 }

@@ -201,9 +201,9 @@ fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
 fn node_list<'a>(
     screen: &'a PipelinesScreen,
     pipelines: &'a PipelineGraph,
-    plan: &PipelineGraphLayout,
+    tree: &[PipelineTreeRow],
 ) -> List<'a, PipelineTreeRow> {
-    let mut rows = build_rows(plan);
+    let mut rows = tree.to_vec();
     if screen.list.order.is_some() {
         for row in &mut rows {
             row.depth = 0;
@@ -217,7 +217,8 @@ pub(super) fn listed_rows(
     screen: &PipelinesScreen,
     pipelines: &PipelineGraph,
 ) -> Vec<PipelineRowKey> {
-    node_list(screen, pipelines, &PipelineGraphLayout::new(pipelines)).keys(|row| row.key.clone())
+    let arranged = screen.layout.arrange(pipelines);
+    node_list(screen, pipelines, &arranged.rows).keys(|row| row.key.clone())
 }
 
 /// Draws the list, and the details of the selected item.
@@ -229,13 +230,13 @@ pub(super) fn draw_list_and_details(
     frame: ScreenLayout,
 ) {
     let Some(pipelines) = view.pipelines.as_deref() else { return };
-    let plan = PipelineGraphLayout::new(pipelines);
-    let list = node_list(&model.pipelines, pipelines, &plan);
+    let arranged = model.pipelines.layout.arrange(pipelines);
+    let list = node_list(&model.pipelines, pipelines, &arranged.rows);
     let rows = list.keys(|row| row.key.clone());
     let index = model.pipelines.row_index(&rows, selected).unwrap_or(0);
 
-    let omitted = if plan.omitted > 0 {
-        format!("{} quieter ones are left out", plan.omitted)
+    let omitted = if arranged.plan.omitted > 0 {
+        format!("{} quieter ones are left out", arranged.plan.omitted)
     } else {
         String::new()
     };

@@ -7,6 +7,7 @@ mod headline;
 mod help;
 mod keys;
 mod layout;
+mod layout_cache;
 mod list;
 mod records;
 mod state;

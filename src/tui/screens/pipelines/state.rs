@@ -1,5 +1,6 @@
 //! The state of the Pipelines screen.
 
+use super::layout_cache::PipelineLayoutCache;
 use crate::list::{ListCursor, ListState};
 use kafkarium_command::Reply;
 use kafkarium_view::record_pairs::PipelineRecordSample;
@@ -48,6 +49,8 @@ pub struct PipelinesScreen {
     pub searched: String,
     /// Records of the selected application, if they are shown.
     pub sampling: Option<PipelineSamplePaneState>,
+    /// The places of the items.
+    pub(super) layout: PipelineLayoutCache,
 }
 
 /// Records before and after an application, requested repeatedly.

@@ -4,6 +4,7 @@
 
 use super::canvas::PipelineNodeGrid;
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
+use super::list::PipelineTreeRow;
 use super::state::PipelineRowKey;
 use super::{
     PipelineSamplePaneState, PipelineSampleRequest, PipelinesScreen, SelectablePipelineNode, list,
@@ -45,7 +46,6 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let shown = Arc::clone(&model.view);
     let Some(pipelines) = shown.pipelines.as_deref() else { return Vec::new() };
-    let plan = PipelineGraphLayout::new(pipelines);
     let Some(selected) = model.pipelines.selected_node(pipelines) else { return Vec::new() };
 
     let is_list = model.layout().is_some_and(view::uses_list_layout);
@@ -53,11 +53,12 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         return move_in_focused(model, to);
     }
 
+    let arranged = model.pipelines.layout.arrange(pipelines);
     if is_list {
-        if let Some(row) = row_after_move(&model.pipelines, &plan, &selected, to) {
+        if let Some(row) = row_after_move(&model.pipelines, &arranged.rows, &selected, to) {
             model.pipelines.choose_row(Some(&row));
         }
-    } else if let Some(next) = node_after_move(&plan, &selected, to) {
+    } else if let Some(next) = node_after_move(&arranged.plan, &selected, to) {
         model.pipelines.chosen = Some(next);
     }
     Vec::new()
@@ -66,11 +67,11 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 /// The row of the item before or after the selected one in the flow of data.
 fn row_after_move(
     screen: &PipelinesScreen,
-    plan: &PipelineGraphLayout,
+    rows: &[PipelineTreeRow],
     selected: &SelectablePipelineNode,
     to: SelectionMove,
 ) -> Option<PipelineRowKey> {
-    let rows = Vec::from_iter(list::build_rows(plan).into_iter().map(|row| row.key));
+    let rows = Vec::from_iter(rows.iter().map(|row| row.key.clone()));
     if to == SelectionMove::Left {
         let from = rows[screen.row_index(&rows, selected)?].from.clone()?;
         return rows.into_iter().find(|row| row.node == from);
@@ -294,10 +295,11 @@ pub(super) fn on_click(
         return None;
     }
 
-    let plan = PipelineGraphLayout::new(pipelines);
+    let arranged = model.pipelines.layout.arrange(pipelines);
+    let plan = &arranged.plan;
     let selected = model.pipelines.selected_node(pipelines);
-    let found = PipelineNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref())
-        .node_at(&plan, click.at);
+    let found = PipelineNodeGrid::new(plan, view::graph_area(frame), selected.as_ref())
+        .node_at(plan, click.at);
     model.pipelines.chosen = Some(found?);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })
 }

@@ -63,14 +63,15 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         return;
     }
 
-    let plan = PipelineGraphLayout::new(pipelines);
-    let grid = PipelineNodeGrid::new(&plan, graph_area(frame), Some(&selected));
+    let arranged = model.pipelines.layout.arrange(pipelines);
+    let plan = &arranged.plan;
+    let grid = PipelineNodeGrid::new(plan, graph_area(frame), Some(&selected));
     let (panel, left, right) = panel_areas(frame);
     Panel::new("Producers and consumers")
-        .with_note(hidden_nodes_summary(&plan, &grid))
+        .with_note(hidden_nodes_summary(plan, &grid))
         .focused(true)
         .draw(pen, panel);
-    canvas::draw_edges(pen, pipelines, &plan, &grid);
+    canvas::draw_edges(pen, pipelines, plan, &grid);
 
     let boxes: Vec<_> = plan
         .slots
@@ -83,7 +84,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         name_cells,
     );
     for ((node, cells), name) in boxes.iter().zip(&names) {
-        draw_node(pen, pipelines, &plan, (node, name), *cells, **node == selected);
+        draw_node(pen, pipelines, plan, (node, name), *cells, **node == selected);
     }
 
     let inside = Panel::new(&**selected.name())
