@@ -1,4 +1,8 @@
 //! The values of `share.auto.offset.reset` (KIP-932).
+//!
+//! Durations are read by hand, because Kafka reads them with Java's `Duration`, and no type of
+//! `jiff` has that syntax. Its `SignedDuration` refuses days. Its `Span` accepts years, months,
+//! weeks and fractions of hours, which Kafka refuses.
 
 /// The start position in a partition that the group has never read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,6 +5,10 @@
 //! and memory is used only for known metrics. Times become microseconds and ratios millionths,
 //! because clients send floating-point numbers, and the engine uses none.
 //!
+//! The fields are read by hand. The messages of `prost` would hold every metric of a push in
+//! memory, and its reader of single fields is not a documented interface. Besides, the page in a
+//! browser has this crate, and does not link `prost`.
+//!
 //! Not here: which metrics clients send, and how often (`engine/telemetry`).
 
 use crate::compression::Compression;
