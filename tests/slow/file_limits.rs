@@ -15,12 +15,11 @@ const WHOLE_READS: [&str; 3] = ["fs::read(", "read_to_string(", "read_to_end("];
 const BOUNDS: [&str; 3] = [".take(", "\"/proc/", ".body_mut()"];
 
 /// The code that may read without a limit, and why.
-const EXEMPT: [(&str, &str); 5] = [
+const EXEMPT: [(&str, &str); 4] = [
     ("src/storage", "the files of a store"),
     ("src/cluster/config/data_dir.rs", "the lock of a data folder"),
     ("src/cluster/live/procfs.rs", "files of the kernel"),
     ("src/tools/check/process.rs", "a method of that name, which keeps the last lines"),
-    ("src/tools/web/session.rs", "bytes in memory, whose size is checked"),
 ];
 
 fn source_files(folder: &Path) -> Vec<PathBuf> {

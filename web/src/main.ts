@@ -14,8 +14,8 @@ import { ConsoleTerminal } from "./terminal";
 /** The bundled `worker.ts`; `build.ts` defines it. */
 declare const WORKER_SOURCE: string;
 
-/** One byte more than the module accepts, so that it can name the limit. */
-const FILE_BYTES_READ = 256 * 1024 + 1;
+/** The largest file that the module accepts. */
+const FILE_BYTES_READ = 256 * 1024;
 const TERMINAL_FONTS = ["1em 'kafkarium mono'", "bold 1em 'kafkarium mono'"];
 
 const light = matchMedia("(prefers-color-scheme: light)");
@@ -138,13 +138,23 @@ function isPresented(state: PageState | undefined): boolean {
   return (state?.lesson?.size ?? "reader") !== "reader";
 }
 
+/** Unlike `Blob.text`, a `FileReader` reads UTF-16 after a byte-order mark. */
+function readText(file: Blob): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const reader = new FileReader();
+    reader.onload = () => resolve(String(reader.result));
+    reader.onerror = reject;
+    reader.readAsText(file);
+  });
+}
+
 function listenToFiles(send: (input: PageInput) => void): void {
   const open = async (file: File | undefined) => {
     if (file === undefined) return;
     showWarning("");
     try {
-      const bytes = [...new Uint8Array(await file.slice(0, FILE_BYTES_READ).arrayBuffer())];
-      send({ type: "file", name: file.name, bytes });
+      const text = await readText(file.slice(0, FILE_BYTES_READ));
+      send({ type: "file", name: file.name, size: file.size, text });
     } catch {
       showWarning(`${file.name} cannot be read: drop one Markdown file.`);
     }

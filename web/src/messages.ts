@@ -23,7 +23,7 @@ export type PageInput =
   | { type: "mouse"; button: number; column: number; row: number }
   | { type: "line"; line: string }
   | { type: "start"; choice: StartChoice }
-  | { type: "file"; name: string; bytes: number[] }
+  | { type: "file"; name: string; size: number; text: string }
   | { type: "runSeed"; seed: number };
 
 export interface PageRequest {

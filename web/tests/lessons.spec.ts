@@ -123,6 +123,17 @@ test("a dropped lesson shows markup as text", async ({ page }) => {
   await expect(page.locator("img, b, i")).toHaveCount(0);
 });
 
+test("a lesson in UTF-16 is read, and one in Latin-1 is refused with its line", async ({ page }) => {
+  await open(page);
+  const lesson = "Mine.\r\n\r\nCafé\r\n\r\n```kafkarium\r\nkill 1\r\n```\r\n";
+  const choose = (buffer: Buffer) =>
+    page.locator("#file").setInputFiles({ name: "mine.md", mimeType: "text/markdown", buffer });
+  await choose(Buffer.from(lesson, "latin1"));
+  await expect(page.getByText("mine.md: line 3 is not UTF-8 text")).toBeVisible();
+  await choose(Buffer.from(`\uFEFF${lesson}`, "utf16le"));
+  await expect(page.getByRole("article")).toContainText("Café");
+});
+
 test("a dropped script without text plays without a key", async ({ page }) => {
   await open(page);
   const dataTransfer = await page.evaluateHandle(() => {

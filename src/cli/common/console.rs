@@ -1,7 +1,7 @@
 //! The options of every command that opens the console: theme, characters, animations, mouse.
 
 use super::buffered_output::BackgroundOutputWriter;
-use super::input::{BomDecodingReader, TerminalInput, is_in_background};
+use super::input::{DecodingLineReader, TerminalInput, is_in_background};
 use crate::cli::exit::{CliError, CliResult};
 use clap::Args;
 use clap::builder::TypedValueParser;
@@ -111,7 +111,7 @@ impl ConsoleArgs {
             Box::new(std::io::stdin())
         };
 
-        let reader = first.chain(BufReader::new(BomDecodingReader::new(input)));
+        let reader = first.chain(BufReader::new(DecodingLineReader::new(input)));
         let ended = session::run_plain_mode(
             backend,
             PlainModeInput { reader, is_interactive, on_event },

@@ -2,10 +2,12 @@
 //!
 //! Not here: encodings (`kafkarium_text`) and the meaning of the text.
 
-pub(crate) use kafkarium_text::{BomDecodingReader, decode_utf8};
+pub(crate) use kafkarium_text::{DecodingLineReader, decode_utf8};
 
 use crate::cli::exit::{CliError, ExitStatus};
-use kafkarium_text::{FileSizeLimit, TextFile, escape, read_whole, read_whole_utf8};
+use kafkarium_text::{
+    FileSizeLimit, TextFile, decoding_reader, escape, read_whole, read_whole_utf8,
+};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use std::fs::File;
@@ -136,10 +138,9 @@ pub(crate) fn is_in_background() -> bool {
 /// # Errors
 /// If there is none, it is too large, or it holds no text: then with the line.
 pub(crate) fn read_text_file(path: &Path, limit: FileSizeLimit) -> Result<TextFile, CliError> {
-    let mut input = BomDecodingReader::new(open(path)?);
-    let bytes = read_whole(&mut input, limit).map_err(|error| read_error(path, &error))?;
-    TextFile::from_bytes(bytes, input.encoding())
-        .map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
+    let bytes = read_whole(decoding_reader(open(path)?), limit)
+        .map_err(|error| read_error(path, &error))?;
+    TextFile::from_bytes(bytes).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 
 /// Reads the text on standard input to its end.
@@ -147,8 +148,7 @@ pub(crate) fn read_text_file(path: &Path, limit: FileSizeLimit) -> Result<TextFi
 /// # Errors
 /// If the stream fails, is too long, or holds no text.
 pub(crate) fn read_stdin_text(limit: FileSizeLimit) -> Result<String, CliError> {
-    read_whole_utf8(BomDecodingReader::new(io::stdin()), limit)
-        .map_err(|error| read_error(Path::new(STDIN_NAME), &error))
+    read_whole_utf8(io::stdin(), limit).map_err(|error| read_error(Path::new(STDIN_NAME), &error))
 }
 
 /// The error for an input that cannot be read to its end. One that is too large was probably named
@@ -166,25 +166,22 @@ pub(crate) fn read_error(path: &Path, error: &io::Error) -> CliError {
 mod tests {
     use super::*;
 
-    fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
-        text.encode_utf16().flat_map(bytes).collect()
-    }
-
     #[test]
-    fn a_file_is_saved_as_it_was() {
+    fn a_file_is_saved_with_its_line_endings() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path().join("page");
-        for saved in [
-            b"a\nb\n".to_vec(),
-            b"a\r\nb\r\n".to_vec(),
-            b"a\rb\r".to_vec(),
-            b"\xEF\xBB\xBFa\r\nb\r\n".to_vec(),
-            utf16("\u{FEFF}a\r\nb\r\n", u16::to_le_bytes),
+        for (saved, rewritten) in [
+            (&b"a\nb\n"[..], "a\nb\n"),
+            (b"a\r\nb\r\n", "a\r\nb\r\n"),
+            (b"a\rb\r", "a\rb\r"),
+            (b"\xEF\xBB\xBFa\r\nb\r\n", "a\r\nb\r\n"),
+            (b"\xFF\xFEa\0\r\0\n\0b\0\r\0\n\0", "a\r\nb\r\n"),
         ] {
-            std::fs::write(&path, &saved).expect("written");
+            std::fs::write(&path, saved).expect("written");
             let file = read_text_file(&path, FileSizeLimit::COMMANDS)
                 .unwrap_or_else(|failure| panic!("{}", failure.reason));
-            assert_eq!((file.text.as_str(), file.encode_text("a\nb\n")), ("a\nb\n", saved));
+            assert_eq!(file.text, "a\nb\n");
+            assert_eq!(file.encode_text("a\nb\n"), rewritten.as_bytes());
         }
         std::fs::write(&path, b"caf\xC3\xA9\ncaf\xE9\n").expect("written");
         let failure =

@@ -9,7 +9,7 @@
 use super::csv_input;
 use super::format::{InputRecordParser, ProduceInputFormat};
 use super::produce_warnings::{RecordWarnings, warn_of_first_line};
-use crate::cli::common::input::BomDecodingReader;
+use crate::cli::common::input::DecodingLineReader;
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, ExitStatus};
 use bytes::{Buf, Bytes, BytesMut};
@@ -166,7 +166,7 @@ impl InputRecords {
         let send = move |message| sender.send(message).map(|()| notify.notify_one()).is_ok();
 
         let thread_parser = parser.clone();
-        let read = move || read_input(BomDecodingReader::new(input), &thread_parser, send);
+        let read = move || read_input(DecodingLineReader::new(input), &thread_parser, send);
         std::thread::Builder::new()
             .name("input".to_owned())
             .spawn(read)

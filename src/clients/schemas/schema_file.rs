@@ -3,7 +3,7 @@
 //! Not here: the search for the files that it needs (`local/neighbours.rs`, `protobuf/local.rs`).
 
 use crate::RawSchema;
-use kafkarium_text::{BomDecodingReader, FileSizeLimit, TextFile, read_file, read_whole};
+use kafkarium_text::{FileSizeLimit, TextFile, decoding_reader, read_file, read_whole};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::File;
@@ -48,9 +48,9 @@ pub(crate) fn read_schema_bytes(path: &Path) -> Result<Vec<u8>, SchemaFileError>
 /// The text of a file in any usual encoding.
 pub(crate) fn read_schema_text(path: &Path) -> Result<String, SchemaFileError> {
     let failed = |error| SchemaFileError::from_read_error(path, error);
-    let mut input = BomDecodingReader::new(File::open(path).map_err(failed)?);
-    let bytes = read_whole(&mut input, FileSizeLimit::SCHEMA).map_err(failed)?;
-    let file = TextFile::from_bytes(bytes, input.encoding());
+    let input = decoding_reader(File::open(path).map_err(failed)?);
+    let bytes = read_whole(input, FileSizeLimit::SCHEMA).map_err(failed)?;
+    let file = TextFile::from_bytes(bytes);
     Ok(file.map_err(|reason| SchemaFileError::invalid(path, reason))?.text)
 }
 

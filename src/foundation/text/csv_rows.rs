@@ -5,7 +5,7 @@
 //! number in the file.
 
 use super::csv_normalizer::CsvNormalizer;
-use super::{BomDecodingReader, decode_utf8};
+use super::{DecodingReader, decode_utf8, decoding_reader};
 use csv::ByteRecord;
 use std::io::{BufRead, BufReader, Chain, Cursor, Read};
 
@@ -24,7 +24,7 @@ pub enum MixedCsvSeparatorPolicy {
 }
 
 /// The bytes read to find the separator, and the rest.
-type PeekedInput<R> = Chain<Cursor<Vec<u8>>, BufReader<BomDecodingReader<R>>>;
+type PeekedInput<R> = Chain<Cursor<Vec<u8>>, BufReader<DecodingReader<R>>>;
 
 /// Reads the rows of a CSV table with their line numbers, and detects the separator.
 pub struct CsvRowReader<R> {
@@ -44,7 +44,7 @@ impl<R: Read> CsvRowReader<R> {
         separator: Option<u8>,
         mixed: MixedCsvSeparatorPolicy,
     ) -> Result<CsvRowReader<R>, String> {
-        let mut input = BufReader::with_capacity(1 << 16, BomDecodingReader::new(input));
+        let mut input = BufReader::with_capacity(1 << 16, decoding_reader(input));
         let mut first = read_line(&mut input)?;
         let mut skipped = 0;
         while !first.is_empty() && first.trim_ascii().is_empty() {

@@ -1,5 +1,5 @@
 //! Files and pipes from users, in any encoding that editors, Windows and spreadsheets usually
-//! write: text ([`BomDecodingReader`]) and rows of tables ([`CsvRowReader`]). `csv_numbers.rs`
+//! write: text ([`decoding_reader`]) and rows of tables ([`CsvRowReader`]). `csv_numbers.rs`
 //! finds the decimal sign of a column.
 //!
 //! All code that reads a user's file uses this crate, so a file that works in one place works
@@ -26,7 +26,7 @@ mod whole_file;
 pub use csv::ByteRecord;
 pub use csv_numbers::{CsvNumberStats, normalize_decimal_comma};
 pub use csv_rows::{CsvRowReader, MixedCsvSeparatorPolicy, column_name};
-pub use encoding::{BomDecodingReader, UnicodeEncoding, decode_utf8};
+pub use encoding::{DecodingLineReader, DecodingReader, decode_utf8, decoding_reader};
 pub use json::{OrderedJsonFields, decode_hex};
 pub use replace_file::{regular_file_path, replace_file};
 pub use text_file::TextFile;

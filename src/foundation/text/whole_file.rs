@@ -7,6 +7,7 @@
 //! Not here: inputs that are processed piece by piece, such as the records of `produce`, and the
 //! files of a store.
 
+use crate::decoding_reader;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
@@ -61,12 +62,12 @@ pub fn read_whole(input: impl Read, limit: FileSizeLimit) -> io::Result<Vec<u8>>
     Ok(bytes)
 }
 
-/// Reads an input of UTF-8 text to its end.
+/// Reads an input of text to its end, through a [`decoding_reader`].
 ///
 /// # Errors
 /// Those of [`read_whole`], and [`ErrorKind::InvalidData`] for other bytes.
 pub fn read_whole_utf8(input: impl Read, limit: FileSizeLimit) -> io::Result<String> {
-    String::from_utf8(read_whole(input, limit)?)
+    String::from_utf8(read_whole(decoding_reader(input), limit)?)
         .map_err(|_| io::Error::new(ErrorKind::InvalidData, "it is not UTF-8 text"))
 }
 
@@ -78,7 +79,7 @@ pub fn read_file(path: &Path, limit: FileSizeLimit) -> io::Result<Vec<u8>> {
     read_whole(File::open(path)?, limit)
 }
 
-/// [`std::fs::read_to_string`] with a limit.
+/// [`read_whole_utf8`] for a file.
 ///
 /// # Errors
 /// Those of [`File::open`] and [`read_whole_utf8`].
@@ -104,5 +105,12 @@ mod tests {
         assert_eq!(error.kind(), ErrorKind::FileTooLarge);
         assert_eq!(error.to_string(), "it is too large: a list has at most 1 MiB");
         assert_eq!(u64::MAX - input.limit(), (1 << 20) + 1);
+    }
+
+    #[test]
+    fn a_byte_order_mark_is_no_part_of_a_text() {
+        for saved in [&b"\xEF\xBB\xBFpw"[..], b"\xFF\xFEp\0w\0"] {
+            assert_eq!(read_whole_utf8(saved, LIMIT).expect("text"), "pw");
+        }
     }
 }

@@ -90,7 +90,10 @@ pub enum PageInput {
     /// A lesson of the user.
     File {
         name: String,
-        bytes: Vec<u8>,
+        /// The size of the file, in bytes.
+        size: u64,
+        /// As the browser has decoded it, with U+FFFD for invalid bytes.
+        text: String,
     },
     /// Plays every lesson and incident as `play --check` does.
     CheckLessons,

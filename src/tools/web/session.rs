@@ -22,7 +22,7 @@ use kafkarium_player::{
     LessonBackend, QuizAnswers, RunLinkReplay, fill_in_outputs, parse_lesson, simulator_refusal,
 };
 use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
-use kafkarium_text::{BomDecodingReader, TextFile};
+use kafkarium_text::TextFile;
 use kafkarium_tui::commands::palette_commands;
 use kafkarium_tui::driver::{
     ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis,
@@ -45,7 +45,6 @@ use kafkarium_view::{
     ViewTimeMode,
 };
 use ratatui::layout::Rect;
-use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,8 +54,8 @@ const CATCH_UP_MAX: Duration = Duration::from_millis(200);
 const SCENE_FRAME_TIME: Duration = Duration::from_millis(66);
 /// The most columns and rows.
 const SIZE_MAX: u16 = 500;
-/// The largest lesson of a user, in bytes. The page sends one byte more of a larger file.
-const FILE_BYTES_MAX: usize = 256 << 10;
+/// The largest lesson of a user, in bytes. The page reads no more of a larger file.
+const FILE_BYTES_MAX: u64 = 256 << 10;
 /// The first button kills the leader of its first partition.
 const DEMO_TOPIC: &str = "orders";
 /// Commands of the program that start or reach real brokers.
@@ -220,7 +219,7 @@ impl BrowserSession {
             PageInput::OpenScreen { name } => self.switch_screen(&name),
             PageInput::Start { choice } => self.start(choice),
             PageInput::Search { text } => self.driver.model.learn.search(&text),
-            PageInput::File { name, bytes } => match read_lesson(&name, &bytes) {
+            PageInput::File { name, size, text } => match read_lesson(&name, size, &text) {
                 Ok(lesson) => self.open_file(Arc::new(lesson)),
                 Err(text) => self.effects.push(PageEffect::Warning { text }),
             },
@@ -767,15 +766,17 @@ fn is_lesson_link(fragment: &str) -> bool {
 }
 
 /// Parses a user's file. The error names the file, and the line if there is one.
-fn read_lesson(name: &str, bytes: &[u8]) -> Result<Lesson, String> {
-    if bytes.len() > FILE_BYTES_MAX {
+fn read_lesson(name: &str, size: u64, text: &str) -> Result<Lesson, String> {
+    if size > FILE_BYTES_MAX {
         return Err(format!("{name}: a lesson has at most {} KiB", FILE_BYTES_MAX >> 10));
     }
-    let mut input = BomDecodingReader::new(bytes);
-    let mut decoded = Vec::new();
-    input.read_to_end(&mut decoded).map_err(|error| format!("{name}: {error}"))?;
-    let file = TextFile::from_bytes(decoded, input.encoding())
-        .map_err(|reason| format!("{name}: {reason}"))?;
+
+    let file = TextFile::new(text);
+    if let Some(index) = file.text.lines().position(|line| line.contains('\u{FFFD}')) {
+        let line = index + 1;
+        return Err(format!("{name}: line {line} is not UTF-8 text: save the file as UTF-8"));
+    }
+
     let lesson = parse_lesson(name, &file.text).map_err(|error| error.to_string())?;
     simulator_refusal(&lesson).map_or(Ok(lesson), |error| Err(error.to_string()))
 }

@@ -486,21 +486,17 @@ fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it_and_a_rel
 }
 
 #[test]
-fn a_file_is_read_in_any_usual_encoding_or_refused_with_its_line() {
+fn a_file_is_read_or_refused_with_its_line() {
     let mut page = TestPage::open("seed=1", false);
-    let utf16: Vec<u8> =
-        "\u{FEFF}Café <b>\r\n\r\n<script>x\r\n</script>\r\n\r\n```kafkarium\r\nkill 1\r\n```\r\n"
-            .encode_utf16()
-            .flat_map(u16::to_le_bytes)
-            .collect();
-    page.send(json!({ "type": "file", "name": "mine.md", "bytes": utf16 }));
+    let text = "Café <b>\r\n\r\n<script>x\r\n</script>\r\n\r\n```kafkarium\r\nkill 1\r\n```\r\n";
+    page.send(json!({ "type": "file", "name": "mine.md", "size": text.len(), "text": text }));
     assert!(page.lesson_text().contains("Café <b><script>x </script>"), "{}", page.lesson_text());
-    for (bytes, expected) in [
-        (b"```kafkarium\nkil 1\n```\n".to_vec(), "wrong.md:2:"),
-        (b"caf\xE9".to_vec(), "line 1 is not UTF-8"),
-        (vec![b'a'; (256 << 10) + 1], "at most 256 KiB"),
+    for (text, size, expected) in [
+        ("```kafkarium\nkil 1\n```\n", 23, "wrong.md:2:"),
+        ("a\r\ncaf\u{FFFD}", 7, "line 2 is not UTF-8"),
+        ("a", (256 << 10) + 1, "at most 256 KiB"),
     ] {
-        page.send(json!({ "type": "file", "name": "wrong.md", "bytes": bytes }));
+        page.send(json!({ "type": "file", "name": "wrong.md", "size": size, "text": text }));
         assert!(page.last_warning().contains(expected), "{}", page.last_warning());
     }
 }

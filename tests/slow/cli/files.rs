@@ -232,9 +232,10 @@ fn lessons_plans_and_piped_commands_are_read_in_every_encoding() {
         assert_eq!(ended.exit_status(), ExitStatus::Done, "{name}: {ended:?}");
         let ended = run(home.path(), &["play", "--check", "d.md"]);
         assert_eq!(ended.exit_status(), ExitStatus::Done, "{name}: {ended:?}");
-        // The file still has its original encoding.
-        let after = std::fs::read(&file).expect("there");
-        assert_eq!(after[..20], bytes[..20], "{name}");
+        // The file is now UTF-8, and still has its line ends.
+        let after = std::fs::read_to_string(&file).expect("UTF-8");
+        let start = if bytes.contains(&b'\r') { "---\r\ntitle: T\r\n" } else { "---\ntitle: T\n" };
+        assert!(after.starts_with(start), "{name}: {after:?}");
     }
     let plan = "seed 1\nbrokers 3\nseconds 1\n1.000000 kill 2\n";
     let mut hashes = Vec::new();

@@ -263,7 +263,9 @@ impl ClientProperties {
             })?;
             (variable, text)
         } else if let Some(bytes) = self.read_referenced_file(&file)? {
-            (file, properties::decode_text(&bytes))
+            let text = properties::read_text(bytes.as_slice())
+                .map_err(|error| self.config_error(&file, error.to_string()))?;
+            (file, text)
         } else if let Some(line) = self.get(&command) {
             let text =
                 run_shell_command(line).map_err(|reason| self.config_error(&command, reason))?;
@@ -615,7 +617,7 @@ pub fn read_properties_file(path: &Path) -> Result<Vec<ClientPropertiesEntry>, S
 /// # Errors
 /// The error of the disk, or that the file is too large.
 pub fn read_text_file(path: &Path) -> io::Result<String> {
-    read_file(path, FileSizeLimit::SETTINGS).map(|bytes| properties::decode_text(&bytes))
+    properties::read_text(fs::File::open(path)?)
 }
 
 #[cfg(test)]

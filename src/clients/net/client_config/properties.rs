@@ -9,6 +9,9 @@
 //! Not here: the meaning of the keys.
 
 use super::keys;
+use encoding_rs::mem::decode_latin1;
+use kafkarium_text::{FileSizeLimit, decoding_reader, read_whole};
+use std::io::{self, Read};
 
 /// A setting and its line.
 #[derive(Clone, PartialEq, Eq)]
@@ -33,20 +36,12 @@ impl std::fmt::Debug for ClientPropertiesEntry {
 
 /// The text of a file: UTF-8, UTF-16 with a byte-order mark, or else Latin-1, as Java reads its
 /// own.
-pub(crate) fn decode_text(bytes: &[u8]) -> String {
-    let utf16 = |bytes: &[u8], word: fn([u8; 2]) -> u16| {
-        let utf16: Vec<u16> = bytes.chunks_exact(2).map(|pair| word([pair[0], pair[1]])).collect();
-        String::from_utf16_lossy(&utf16)
-    };
-    match bytes {
-        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => {
-            let bytes = bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(bytes);
-            let latin = || bytes.iter().map(|byte| char::from(*byte)).collect();
-            std::str::from_utf8(bytes).map_or_else(|_| latin(), str::to_owned)
-        }
-    }
+///
+/// # Errors
+/// Those of [`read_whole`].
+pub(crate) fn read_text(input: impl Read) -> io::Result<String> {
+    let bytes = read_whole(decoding_reader(input), FileSizeLimit::SETTINGS)?;
+    Ok(String::from_utf8(bytes).unwrap_or_else(|error| decode_latin1(error.as_bytes()).into()))
 }
 
 /// The settings in a text, in their order.
@@ -223,7 +218,7 @@ mod tests {
             .chain("a=ä".encode_utf16().flat_map(u16::to_le_bytes))
             .collect();
         for bytes in [b"\xEF\xBB\xBFa=\xC3\xA4".as_slice(), b"a=\xE4", &utf16] {
-            assert_eq!(decode_text(bytes), "a=ä", "{bytes:?}");
+            assert_eq!(read_text(bytes).expect("text"), "a=ä", "{bytes:?}");
         }
     }
 
