@@ -15,6 +15,8 @@ use ratatui::buffer::{Buffer, Cell, CellWidth};
 use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
 use std::borrow::Cow;
+use textwrap::core::Word;
+use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_segmentation::UnicodeSegmentation;
 
 /// Text and its style.
@@ -231,35 +233,18 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
 }
 
 /// `text` broken into lines of at most `cells` cells at spaces; a word that is too long is broken
-/// too.
+/// too. The words are measured and broken here, because `textwrap` does not know graphemes.
 pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
-    let available = usize::from(cells.max(1));
     let mut lines = Vec::new();
-
     for paragraph in text.split('\n') {
-        // The cells are counted while the line grows, because texts may be long.
-        let mut line = String::new();
-        let mut used = 0;
-        for word in paragraph.split_whitespace() {
-            if !line.is_empty() && used + 1 + usize::from(width(word)) > available {
-                lines.push(std::mem::take(&mut line));
-                used = 0;
-            }
-            if !line.is_empty() {
-                line.push(' ');
-                used += 1;
-            }
-
-            for (index, part) in split_to_width(word, cells).into_iter().enumerate() {
-                if index > 0 {
-                    lines.push(std::mem::take(&mut line));
-                    used = 0;
-                }
-                line.push_str(part);
-                used += usize::from(width(part));
-            }
+        let words: Vec<Word<'_>> = paragraph
+            .split_whitespace()
+            .flat_map(|word| split_to_width(word, cells))
+            .map(|word| Word { word, whitespace: " ", penalty: "", width: width(word).into() })
+            .collect();
+        for line in wrap_first_fit(&words, &[cells.into()]) {
+            lines.push(line.iter().map(|word| word.word).collect::<Vec<_>>().join(" "));
         }
-        lines.push(line);
     }
     lines
 }
@@ -786,6 +771,9 @@ mod tests {
         assert_eq!(wrap("one two three", 7), ["one two", "three"]);
         assert_eq!(wrap("abcdefgh", 3), ["abc", "def", "gh"]);
         assert_eq!(wrap("a  bcdefgh i\n\nj", 3), ["a", "bcd", "efg", "h i", "", "j"]);
+        // Each sign has two characters and two cells.
+        let signs = "\u{26A0}\u{FE0F}".repeat(2);
+        assert_eq!(wrap(&format!("a {signs}{signs}"), 5), ["a", &signs, &signs]);
         // Wider than a terminal can be.
         let long = format!("a {}", "b".repeat(70_000));
         assert_eq!(wrap(&long, 100).len(), 701);

@@ -30,6 +30,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::requests::{TRANSACTION_KEY, find_coordinator_request};
 use serde_json::{Value, json};
+use textwrap::{Options, WordSplitter};
 
 /// The longest line, in characters.
 const LINE_CHARS: usize = 80;
@@ -202,7 +203,11 @@ impl From<TransactionDescription<'_>> for Reply {
         lines.push(if partitions.is_empty() {
             "no partitions".to_owned()
         } else {
-            format_wrapped_list("partitions:", &partitions)
+            let options = Options::new(LINE_CHARS)
+                .subsequent_indent("  ")
+                .word_splitter(WordSplitter::NoHyphenation)
+                .break_words(false);
+            textwrap::fill(&format!("partitions: {}", partitions.join(" ")), options)
         });
         let data = json!({
             "transactional_id": name, "state": state.transaction_state.as_str(), "producer_id": state.producer_id.0,
@@ -212,21 +217,6 @@ impl From<TransactionDescription<'_>> for Reply {
         });
         Reply::success_with_data(lines.join("\n"), data)
     }
-}
-
-/// Formats a heading and a list of items, wrapped at 80 columns.
-fn format_wrapped_list(heading: &str, items: &[String]) -> String {
-    let mut lines = vec![heading.to_owned()];
-    for item in items {
-        let line = lines.last_mut().expect("it begins with one");
-        if line.len() + item.len() < LINE_CHARS {
-            line.push(' ');
-            line.push_str(item);
-        } else {
-            lines.push(format!("  {item}"));
-        }
-    }
-    lines.join("\n")
 }
 
 /// Aborts an open transaction as a restarted producer does. `targeted` keeps the transaction that

@@ -12,6 +12,7 @@ use super::wire::SchemaId;
 use super::{Json, ParsedSchema, RawSchema, SchemaReference, SchemaSerializer, SchemaType, wire};
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::http;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -335,13 +336,10 @@ fn schema_id(version: &Json, subject: &str) -> Result<i32, String> {
 
 /// A name, escaped for a path.
 fn percent_encode(name: &str) -> String {
-    let escape = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => {
-            char::from(byte).to_string()
-        }
-        byte => format!("%{byte:02X}"),
-    };
-    name.bytes().map(escape).collect()
+    /// All but the unreserved characters of RFC 3986.
+    const ESCAPED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    utf8_percent_encode(name, ESCAPED).to_string()
 }
 
 #[cfg(test)]
@@ -367,5 +365,6 @@ mod tests {
     #[test]
     fn a_subject_is_one_segment_of_a_path() {
         assert_eq!(percent_encode("a/b c-value"), "a%2Fb%20c-value");
+        assert_eq!(percent_encode("a.b_~%+?#ü"), "a.b_~%25%2B%3F%23%C3%BC");
     }
 }

@@ -8,6 +8,7 @@ use super::wire::{self, KeyOrValue};
 use super::{SchemaMismatchError, SchemaSerializer};
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_command::client_faults::matches_id;
 use kafkarium_protocol::records::Record;
 use std::sync::Arc;
 
@@ -41,10 +42,8 @@ impl TopicSchemaFile {
     /// How closely it matches a topic: a name wins over a prefix, and a long prefix over a short
     /// one.
     fn specificity(&self, topic: &str) -> Option<usize> {
-        match self.topics.strip_suffix('*') {
-            Some(prefix) => topic.starts_with(prefix).then_some(prefix.len()),
-            None => (self.topics == topic).then_some(usize::MAX),
-        }
+        let rank = self.topics.strip_suffix('*').map_or(usize::MAX, str::len);
+        matches_id(&self.topics, topic).then_some(rank)
     }
 }
 

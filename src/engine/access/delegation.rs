@@ -8,7 +8,7 @@
 //!
 //! Not here: creating, renewing and expiring tokens (`controller/access/tokens.rs`).
 
-use crate::access::scram::{ScramCredential, constant_time_eq};
+use crate::access::scram::ScramCredential;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_base::secret_keys::DelegationSecretKey;
@@ -16,6 +16,7 @@ use kafkarium_protocol::sasl::{ITERATIONS_MIN, ScramHash};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
+use subtle::ConstantTimeEq as _;
 
 /// The only type of principals that own and renew tokens (`KafkaPrincipal.USER_TYPE`).
 pub(crate) const USER_TYPE: &str = "User";
@@ -89,7 +90,7 @@ pub(crate) fn find_token_by_hmac<'a>(
     tokens: &'a DelegationTokens,
     hmac: &[u8],
 ) -> Option<&'a DelegationToken> {
-    tokens.values().find(|token| constant_time_eq(&key.token_hmac(&token.id), hmac))
+    tokens.values().find(|token| hmac.ct_eq(&key.token_hmac(&token.id)).into())
 }
 
 #[cfg(test)]

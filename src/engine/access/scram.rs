@@ -6,11 +6,11 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_protocol::sasl::{ITERATIONS_MIN, SaslMechanism, ScramHash};
-use ring::hmac;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU32;
+use subtle::ConstantTimeEq as _;
 
 /// The maximum number of iterations of a credential (`ScramControlManager.MAX_ITERATIONS`).
 pub const ITERATIONS_MAX: u32 = 16_384;
@@ -84,7 +84,7 @@ impl ScramCredential {
         let salted = hash.salted_password(password, &self.salt.0, iterations);
         let tried =
             ScramCredential::from_salted_password(hash, &salted, &self.salt.0, self.iterations);
-        constant_time_eq(&tried.stored_key.0, &self.stored_key.0)
+        tried.stored_key.0.ct_eq(&self.stored_key.0).into()
     }
 
     /// Whether a client's proof is valid: it is the client's key, hidden by a signature of the
@@ -94,7 +94,7 @@ impl ScramCredential {
         let client_key: Vec<u8> =
             signature.as_ref().iter().zip(proof).map(|(sign, proof)| sign ^ proof).collect();
         proof.len() == signature.as_ref().len()
-            && constant_time_eq(hash.digest(&client_key).as_ref(), &self.stored_key.0)
+            && bool::from(hash.digest(&client_key).as_ref().ct_eq(&self.stored_key.0))
     }
 
     /// The proof to the client that the broker knows its credential.
@@ -106,12 +106,6 @@ impl ScramCredential {
     pub(crate) fn has_min_iterations(&self) -> bool {
         self.iterations >= ITERATIONS_MIN
     }
-}
-
-/// Compares in constant time: both are signed with a key and compared by `ring`.
-pub(super) fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, b"compare");
-    hmac::verify(&key, a, hmac::sign(&key, b).as_ref()).is_ok()
 }
 
 #[cfg(test)]

@@ -164,7 +164,7 @@ fn parse_error_code(text: &str) -> Result<ErrorCode, String> {
     })
 }
 
-/// Whether an id equals a pattern, or starts with the part of it before a final `*`.
+/// Whether an id or a name equals a pattern, or starts with the part of it before a final `*`.
 pub fn matches_id(pattern: &str, id: &str) -> bool {
     pattern.strip_suffix('*').map_or(pattern == id, |prefix| id.starts_with(prefix))
 }

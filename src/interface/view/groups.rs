@@ -11,6 +11,8 @@ use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
 use std::mem::discriminant;
 use std::sync::Arc;
+use uuid::Uuid;
+use uuid::fmt::Hyphenated;
 
 /// The index of each group in an order.
 pub type GroupRanks = std::collections::BTreeMap<Arc<str>, usize>;
@@ -378,19 +380,14 @@ fn is_encoded_uuid(word: &str) -> bool {
 
 /// Shortens the ids of members in a sentence as [`GroupMember::label`] does.
 pub fn shorten_member_ids(text: &str) -> String {
-    /// A client's name is followed by `-` and a UUID.
-    const UUID: usize = 36;
-
     let shortened = |word: &str| {
         if text.starts_with(word) && is_encoded_uuid(word) {
             return Some(member_label("member", word));
         }
 
-        let (client, id) = word.split_at_checked(word.len().checked_sub(UUID)?)?;
-        let is_id = id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
-        if !is_id {
-            return None;
-        }
+        // A client's name is followed by `-` and a UUID.
+        let (client, id) = word.split_at_checked(word.len().checked_sub(Hyphenated::LENGTH)?)?;
+        Uuid::try_parse(id).ok()?;
 
         if client.is_empty() {
             // The ids of members in KIP-848 do not contain the client id.

@@ -14,6 +14,8 @@ use kafkarium_view::{
 };
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
+use textwrap::core::Word;
+use textwrap::wrap_algorithms::wrap_first_fit;
 
 /// A little more than Kafka's default of `auto.commit.interval.ms`.
 const USUAL_LAG_SECONDS: u64 = 6;
@@ -153,14 +155,10 @@ fn lesson_producer_lines(
 
         lines.extend(name.map(|name| (name, ColorRole::Client)));
         let text = if width(text) > columns { short } else { text };
-        let mut line = String::new();
-        for word in text.split_inclusive('_') {
-            if !line.is_empty() && width(&line) + width(word) > columns {
-                lines.push((std::mem::take(&mut line), role));
-            }
-            line += word;
+        let words: Vec<Word<'_>> = text.split_inclusive('_').map(Word::from).collect();
+        for line in wrap_first_fit(&words, &[columns.into()]) {
+            lines.push((line.iter().map(|word| word.word).collect(), role));
         }
-        lines.push((line, role));
     }
     lines
 }

@@ -8,6 +8,8 @@
 //! Not here: other relations between clients (`graph`).
 
 use kafkarium_view::ApplicationFramework;
+use uuid::Uuid;
+use uuid::fmt::Hyphenated;
 
 /// An application, as derived from the names of its clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,23 +22,14 @@ fn application_if_nonempty(name: &str, kind: ApplicationFramework) -> Option<Det
     (!name.is_empty()).then(|| DetectedApplication { name: name.to_owned(), kind })
 }
 
-/// The length of a UUID with dashes.
-const UUID_LENGTH: usize = 36;
-
-fn is_uuid(text: &str) -> bool {
-    text.len() == UUID_LENGTH
-        && text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
-        && text.chars().all(|c| c == '-' || c.is_ascii_hexdigit())
-}
-
 /// `APP` and the text after the UUID in `APP-UUID`, if there is a UUID.
 fn split_at_uuid(text: &str) -> Option<(&str, &str)> {
     let dashes = text.match_indices('-').map(|(at, _)| at);
     dashes.into_iter().find_map(|at| {
-        let end = at + 1 + UUID_LENGTH;
+        let end = at + 1 + Hyphenated::LENGTH;
         let id = text.get(at + 1..end)?;
         let rest = text.get(end..)?;
-        (is_uuid(id) && (rest.is_empty() || rest.starts_with('-')))
+        (Uuid::try_parse(id).is_ok() && (rest.is_empty() || rest.starts_with('-')))
             .then(|| (&text[..at], &text[end..]))
     })
 }
