@@ -413,7 +413,6 @@ proptest! {
     }
 }
 
-/// The bytes that make `kafka-protocol` abort the process when it sees them unwalked.
 #[test]
 fn a_claim_of_two_thousand_million_topics_is_refused() {
     let mut frame = frame_header(ApiKey::Metadata, 0, true);

@@ -6,9 +6,9 @@
 
 /// The version of Kafka whose rules the engine follows.
 pub(crate) const ENGINE_LEVEL: &str = "Apache Kafka 4.3";
-/// The release of Kafka from which `kafka-protocol` is generated. `protocol` adds later versions.
-pub(crate) const PROTOCOL_VERSION: &str = "4.1.0";
-const KAFKA_PROTOCOL: &str = "0.18.0";
+/// The release of Kafka from which `kafka-protocol` is generated.
+pub(crate) const PROTOCOL_VERSION: &str = "4.4.0";
+const KAFKA_PROTOCOL: &str = "0.19.0";
 const REDB: &str = "4.6.0";
 
 /// The text of `--version`, after the program's name.
@@ -20,8 +20,7 @@ pub(crate) fn long_version() -> String {
     };
     format!(
         "{}\nengine: the rules of {ENGINE_LEVEL}, {} APIs\nmessages: Apache Kafka \
-         {PROTOCOL_VERSION} (kafka-protocol {KAFKA_PROTOCOL}), and later versions of some \
-         APIs\nstorage: redb {REDB}{build}",
+         {PROTOCOL_VERSION} (kafka-protocol {KAFKA_PROTOCOL})\nstorage: redb {REDB}{build}",
         env!("CARGO_PKG_VERSION"),
         kafkarium_protocol::api::ApiKey::ALL.len(),
     )

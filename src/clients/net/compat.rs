@@ -69,10 +69,12 @@ pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Requ
             Some((Request::OffsetFetch(request), group.group_id.0.clone()))
         }
         Request::TxnOffsetCommit(original)
-            if version < MEMBER_ID_VERSION && original.generation_id >= 0 =>
+            if version < MEMBER_ID_VERSION && original.generation_id_or_member_epoch >= 0 =>
         {
-            let request =
-                original.clone().with_generation_id(-1).with_member_id(StrBytes::default());
+            let request = original
+                .clone()
+                .with_generation_id_or_member_epoch(-1)
+                .with_member_id(StrBytes::default());
             Some((
                 Request::TxnOffsetCommit(request.with_group_instance_id(None)),
                 StrBytes::default(),

@@ -133,11 +133,8 @@ pub(super) fn build_share_group_describe(names: &[Arc<str>]) -> Request {
 }
 
 pub(super) fn build_streams_group_describe(names: &[Arc<str>]) -> Request {
-    let group_ids = names.iter().map(|name| str_bytes(name)).collect();
-    Request::StreamsGroupDescribe(StreamsGroupDescribeRequest {
-        group_ids,
-        include_authorized_operations: false,
-    })
+    let group_ids = names.iter().map(|name| to_group_id(name)).collect();
+    Request::StreamsGroupDescribe(StreamsGroupDescribeRequest::default().with_group_ids(group_ids))
 }
 
 pub(super) fn build_describe_share_offsets(names: &[Arc<str>]) -> Request {

@@ -73,7 +73,7 @@ fn commit_offsets(
     let requested = request
         .topics
         .iter()
-        .map(|topic| (topic, resolve_offsets_topic(image, version, &topic.name)));
+        .map(|topic| (topic, resolve_offsets_topic(image, version, &topic.name, topic.topic_id)));
     let requested: Vec<(&OffsetCommitRequestTopic, Result<&TopicImage, ErrorCode>)> =
         requested.collect();
 
@@ -100,7 +100,9 @@ fn commit_offsets(
     let mut records = Vec::new();
     let mut response = OffsetCommitResponse::default();
     for (topic, found) in requested {
-        let mut result = OffsetCommitResponseTopic::default().with_name(topic.name.clone());
+        let mut result = OffsetCommitResponseTopic::default()
+            .with_name(topic.name.clone())
+            .with_topic_id(topic.topic_id);
         let name: Arc<str> = Arc::from(found.map_or("", |found| found.name.as_str()));
         let id = found.map_or(TopicId::NONE, |found| found.id);
         for partition in &topic.partitions {
@@ -176,7 +178,7 @@ fn error_response(
     error: ErrorCode,
 ) -> OffsetCommitResponse {
     let topics = request.topics.iter().map(|topic| {
-        let found = resolve_offsets_topic(image, version, &topic.name);
+        let found = resolve_offsets_topic(image, version, &topic.name, topic.topic_id);
         let partitions = topic.partitions.iter().map(|partition| {
             let index = partition.partition_index;
             let error = match found {
@@ -191,6 +193,7 @@ fn error_response(
 
         OffsetCommitResponseTopic::default()
             .with_name(topic.name.clone())
+            .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
     OffsetCommitResponse::default().with_topics(topics.collect())

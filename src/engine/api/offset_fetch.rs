@@ -7,7 +7,7 @@
 //! an error if it is outdated. From version 10 on topics are identified by id; offsets of deleted
 //! topics cannot be returned then.
 
-use crate::api::visible::resolve_offsets_topic;
+use crate::api::visible::TOPIC_IDS_FROM;
 use crate::api::{GroupRequestHandler, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
@@ -25,9 +25,10 @@ use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, TopicNam
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::messages::to_str_bytes;
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use std::collections::BTreeSet;
+use uuid::Uuid;
 
 const BATCHED_GROUPS_FROM: i16 = 8;
 /// The first version with an error for the group. Before, only partitions had errors.
@@ -75,10 +76,18 @@ fn group_response(
 ) -> OffsetFetchResponseGroup {
     let image = context.env.image;
     let has_ids = version >= TOPIC_IDS_FROM;
-    let mut requested: OffsetFetchTopics = group.topics.as_ref().map(|topics| {
-        dedup_partitions(topics.iter().map(|topic| (&topic.name, &topic.partition_indexes)))
-    });
-    let unknown = if has_ids { resolve_topic_ids(image, &mut requested) } else { Vec::new() };
+    let (requested, unknown) = match &group.topics {
+        None => (None, Vec::new()),
+        Some(topics) if has_ids => {
+            let ids = topics.iter().map(|topic| (&topic.topic_id, &topic.partition_indexes));
+            let (known, unknown) = resolve_topic_ids(image, dedup_partitions(ids));
+            (Some(known), unknown)
+        }
+        Some(topics) => {
+            let names = topics.iter().map(|topic| (&topic.name, &topic.partition_indexes));
+            (Some(dedup_partitions(names)), Vec::new())
+        }
+    };
 
     let reader = (group.member_id.as_deref(), group.member_epoch);
     let found =
@@ -87,8 +96,7 @@ fn group_response(
     let result = OffsetFetchResponseGroup::default().with_group_id(group.group_id.clone());
     match found {
         Ok(topics) if has_ids => {
-            let unknown = topic_error_entries(image, Some(unknown), ErrorCode::UnknownTopicId);
-            let topics = topics.into_iter().filter_map(|topic| replace_name_with_id(image, topic));
+            let topics = topics.into_iter().filter_map(|topic| add_topic_id(image, topic));
             result.with_topics(topics.chain(unknown).collect())
         }
         Ok(topics) => result.with_topics(topics),
@@ -96,46 +104,48 @@ fn group_response(
     }
 }
 
-/// The topics with their partitions, without repeated ones.
-fn dedup_partitions<'a>(
-    topics: impl Iterator<Item = (&'a TopicName, &'a Vec<i32>)>,
-) -> Vec<(TopicName, Vec<i32>)> {
+/// The topics, by name or by id, with their partitions, without repeated ones.
+fn dedup_partitions<'a, T: Ord + Clone + 'a>(
+    topics: impl Iterator<Item = (&'a T, &'a Vec<i32>)>,
+) -> Vec<(T, Vec<i32>)> {
     let mut unique = BTreeSet::new();
-    let mut new = |name: &'a TopicName, number: &i32| unique.insert((name.as_str(), *number));
+    let mut new = |topic: &'a T, number: &i32| unique.insert((topic, *number));
     topics
-        .map(|(name, numbers)| {
-            (name.clone(), numbers.iter().copied().filter(|number| new(name, number)).collect())
+        .map(|(topic, numbers)| {
+            (topic.clone(), numbers.iter().copied().filter(|number| new(topic, number)).collect())
         })
         .collect()
 }
 
-/// Replaces the ids of requested topics with their names. Returns the topics with unknown ids.
+/// Splits requested topics into the known ones, by name, and the errors of unknown ids.
 fn resolve_topic_ids(
     image: &MetadataImage,
-    requested: &mut OffsetFetchTopics,
-) -> Vec<(TopicName, Vec<i32>)> {
-    let Some(topics) = requested else { return Vec::new() };
+    requested: Vec<(Uuid, Vec<i32>)>,
+) -> (Vec<(TopicName, Vec<i32>)>, Vec<OffsetFetchResponseTopics>) {
+    let mut known = Vec::new();
     let mut unknown = Vec::new();
-    topics.retain_mut(|(name, numbers)| match resolve_offsets_topic(image, TOPIC_IDS_FROM, name) {
-        Ok(topic) => {
-            *name = TopicName(to_str_bytes(&topic.name));
-            true
+    for (id, numbers) in requested {
+        if let Some(topic) = image.topics.get(&TopicId(id)) {
+            known.push((TopicName(to_str_bytes(&topic.name)), numbers));
+            continue;
         }
-        Err(_) => {
-            unknown.push((name.clone(), std::mem::take(numbers)));
-            false
-        }
-    });
-    unknown
+
+        let partitions = numbers.into_iter().map(|number| {
+            partition_response(number, None).with_error_code(ErrorCode::UnknownTopicId.code())
+        });
+        let topic = OffsetFetchResponseTopics::default().with_topic_id(id);
+        unknown.push(topic.with_partitions(partitions.collect()));
+    }
+    (known, unknown)
 }
 
-/// A topic with its id instead of its name, if it still exists.
-fn replace_name_with_id(
+/// A topic with its id, if it still exists.
+fn add_topic_id(
     image: &MetadataImage,
     topic: OffsetFetchResponseTopics,
 ) -> Option<OffsetFetchResponseTopics> {
     let id = *image.topic_ids.get(topic.name.as_str())?;
-    Some(topic.with_name(id_to_placeholder(id)))
+    Some(topic.with_topic_id(id.0))
 }
 
 fn single_group_response(

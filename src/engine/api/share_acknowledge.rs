@@ -13,7 +13,6 @@ use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
-use kafkarium_protocol::newer_versions::ACKNOWLEDGE_IS_RENEW_ACK;
 
 /// Responds when the acknowledgements are stored.
 impl SharePartitionRequestHandler for ShareAcknowledgeRequest {
@@ -70,12 +69,11 @@ fn start_acknowledge(
         token: caller.token,
         connection: caller.connection,
         client: caller.client.clone(),
-        version: caller.header.version,
         group: member.0,
         member: member.1,
         kind: ShareRequestKind::Acknowledge,
         ends_session: epoch == FINAL_EPOCH,
-        is_renew_ack: ACKNOWLEDGE_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0,
+        is_renew_ack: request.is_renew_ack,
         deadline: cx.now,
         acks,
         injected: InjectedShareErrors {

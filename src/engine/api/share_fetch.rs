@@ -17,7 +17,6 @@ use kafka_protocol::messages::{GroupId, ShareFetchRequest, ShareFetchResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
-use kafkarium_protocol::newer_versions::{ACQUIRE_MODE, FETCH_IS_RENEW_ACK};
 use std::sync::Arc;
 
 /// Responds at once, or when there are records.
@@ -65,7 +64,7 @@ fn start_fetch(
 ) -> Result<(), ErrorCode> {
     let member = member_key(context, request.group_id.as_ref(), request.member_id.as_ref())?;
     let epoch = request.share_session_epoch;
-    let is_renew_ack = FETCH_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0;
+    let is_renew_ack = request.is_renew_ack;
 
     // A renewal gets no records, since the wait for them could outlast the renewed locks.
     if is_renew_ack
@@ -110,7 +109,7 @@ fn start_fetch(
         min_bytes: limit(request.min_bytes).min(limit(request.max_bytes)),
         max_bytes: limit(request.max_bytes),
         max_records: i64::from(request.max_records),
-        is_strict: ACQUIRE_MODE.get(&request.unknown_tagged_fields) == 1,
+        is_strict: request.share_acquire_mode == 1,
         batch_size: i64::from(request.batch_size.max(1)),
         is_initial: epoch == INITIAL_EPOCH,
     };
@@ -120,7 +119,6 @@ fn start_fetch(
         token: caller.token,
         connection: caller.connection,
         client: caller.client.clone(),
-        version: caller.header.version,
         group: member.0,
         member: member.1,
         kind: ShareRequestKind::Fetch(

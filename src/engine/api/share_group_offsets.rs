@@ -23,7 +23,6 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::messages::to_str_bytes;
-use kafkarium_protocol::newer_versions::LAG;
 use kafkarium_protocol::share_state::{
     NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse,
 };
@@ -75,11 +74,7 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
             }
         }
 
-        let kind = ShareStateOperationPurpose::Describe {
-            token: caller.token,
-            version: caller.header.version,
-            groups,
-        };
+        let kind = ShareStateOperationPurpose::Describe { token: caller.token, groups };
         broker.begin_share_operation(cx, ShareStateRequestBatch { kind, requests });
     }
 }
@@ -139,7 +134,6 @@ fn resolve_group_partitions(
 
 /// The response to DescribeShareGroupOffsets.
 pub(crate) fn build_describe_response(
-    version: i16,
     groups: &[DescribeShareOffsetsGroup],
     results: &[ShareStateExchange],
 ) -> m::DescribeShareGroupOffsetsResponse {
@@ -153,15 +147,13 @@ pub(crate) fn build_describe_response(
     let states = summaries
         .map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
     let states: BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse> = states.collect();
-    let groups = groups
-        .iter()
-        .map(|group| describe_group_offsets(version, group, &states, &high_watermarks));
+    let groups =
+        groups.iter().map(|group| describe_group_offsets(group, &states, &high_watermarks));
     m::DescribeShareGroupOffsetsResponse::default().with_groups(groups.collect())
 }
 
 /// The start offsets and lags of one group, by topic.
 fn describe_group_offsets(
-    version: i16,
     group: &DescribeShareOffsetsGroup,
     states: &BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse>,
     high_watermarks: &BTreeMap<PartitionId, i64>,
@@ -194,11 +186,7 @@ fn describe_group_offsets(
         let lag = partition_id.ok().zip(state).and_then(|(partition_id, state)| {
             share_lag(*high_watermarks.get(&partition_id)?, state)
         });
-        if let Some(lag) = lag
-            && version >= LAG_FROM
-        {
-            LAG.set_tagged_value(&mut partition.unknown_tagged_fields, lag);
-        }
+        partition.lag = lag.unwrap_or(-1);
         topics.last_mut().expect("just made").partitions.push(partition);
     }
 

@@ -15,7 +15,6 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
-use kafkarium_protocol::newer_versions::{READ_COMPLETE_COUNT, WRITE_COMPLETE_COUNT};
 use kafkarium_protocol::share_state::{
     DeliveryState, ShareStateBatch, ShareStateOperation, ShareStateRequest, ShareStateResponse,
 };
@@ -83,8 +82,7 @@ fn parse_write_op(
         state_epoch: partition.state_epoch,
         leader_epoch: partition.leader_epoch,
         start_offset: partition.start_offset,
-        complete_count: i32::try_from(WRITE_COMPLETE_COUNT.get(&partition.unknown_tagged_fields))
-            .unwrap_or(-1),
+        complete_count: partition.delivery_complete_count,
         batches: batches.collect(),
     }
 }
@@ -180,17 +178,11 @@ pub(crate) fn build_response(api: ApiKey, responses: &[ShareStateExchange]) -> R
                 responses,
                 read_share_group_state_summary_response::ReadStateSummaryResult,
                 |result, state| {
-                    let mut result = result
+                    result
                         .with_state_epoch(state.state_epoch)
                         .with_leader_epoch(state.leader_epoch)
-                        .with_start_offset(state.start_offset);
-                    if state.complete_count >= 0 {
-                        READ_COMPLETE_COUNT.set_tagged_value(
-                            &mut result.unknown_tagged_fields,
-                            i64::from(state.complete_count),
-                        );
-                    }
-                    result
+                        .with_start_offset(state.start_offset)
+                        .with_delivery_complete_count(state.complete_count)
                 }
             );
             m::ReadShareGroupStateSummaryResponse::default().with_results(results).into()

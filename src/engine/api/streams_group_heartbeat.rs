@@ -10,16 +10,16 @@ use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
 use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::responses::client_host;
 use crate::group::streams::handlers::heartbeat_error_response;
-use crate::group::streams::record::{SubtopologyTasks, TasksByRole};
+use crate::group::streams::record::{SubtopologyTasks, TasksByRole, read_topology, write_topology};
 use crate::group::streams::topics::check_topic_names;
 use crate::group::streams::update::StreamsHeartbeat;
 use crate::io::Ctx;
 use bytes::BytesMut;
+use kafka_protocol::messages::StreamsGroupHeartbeatRequest;
+use kafka_protocol::messages::streams_group_heartbeat_request::{TaskIds, Topology};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::streams::{TaskIds, Topology};
-use kafkarium_protocol::messages::{StreamsGroupHeartbeatRequest, WireField};
 use std::sync::Arc;
 
 /// Passes a member's heartbeat to its group.
@@ -190,12 +190,13 @@ fn parse_tasks(ids: &Option<Vec<TaskIds>>) -> SubtopologyTasks {
         .collect()
 }
 
-/// A copy of a topology with sorted subtopologies, which does not keep the request's bytes in
+/// A topology as it is stored, with sorted subtopologies. It does not keep the request's bytes in
 /// memory.
 fn normalized_topology(topology: &Topology) -> Topology {
     let mut topology = topology.clone();
     topology.subtopologies.sort_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));
+
     let mut bytes = BytesMut::new();
-    topology.write_to(&mut bytes);
-    Topology::read_from(&mut bytes.freeze()).expect("it was just written")
+    write_topology(&mut bytes, &topology);
+    read_topology(&bytes).expect("it was just written")
 }

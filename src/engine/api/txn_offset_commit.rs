@@ -128,7 +128,7 @@ fn commit_offsets(
     let committer = CommittingMember {
         member: Arc::from(request.member_id.as_str()),
         instance: request.group_instance_id.as_deref().map(Arc::from),
-        generation: request.generation_id,
+        generation: request.generation_id_or_member_epoch,
         version: caller.header.version,
     };
 

@@ -7,8 +7,11 @@ use crate::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
 use kafka_protocol::messages::BrokerId as WireBrokerId;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, placeholder_to_id};
+use kafkarium_protocol::ids::{BrokerId, TopicId};
+use uuid::Uuid;
+
+/// The first version of OffsetCommit and OffsetFetch with topic ids in place of names (KIP-848).
+pub(crate) const TOPIC_IDS_FROM: i16 = 10;
 
 /// The value if the operations were not requested.
 pub(crate) const OPERATIONS_OMITTED: i32 = i32::MIN;
@@ -29,7 +32,7 @@ pub(crate) fn group_authorized_operations(is_requested: bool, error_code: i16) -
     if is_requested && error_code == 0 { GROUP_OPERATIONS } else { OPERATIONS_OMITTED }
 }
 
-/// The topic in a request for offsets, by name or by its id as text.
+/// The topic in a request for offsets, by its name or its id, as the version has it.
 ///
 /// # Errors
 /// `UNKNOWN_TOPIC_OR_PARTITION` or `UNKNOWN_TOPIC_ID`.
@@ -37,9 +40,10 @@ pub(crate) fn resolve_offsets_topic<'a>(
     image: &'a MetadataImage,
     version: i16,
     name: &str,
+    id: Uuid,
 ) -> Result<&'a TopicImage, ErrorCode> {
     let (found, error) = if version >= TOPIC_IDS_FROM {
-        (placeholder_to_id(name).and_then(|id| image.topics.get(&id)), ErrorCode::UnknownTopicId)
+        (image.topics.get(&TopicId(id)), ErrorCode::UnknownTopicId)
     } else {
         (image.topic_by_name(name), ErrorCode::UnknownTopicOrPartition)
     };

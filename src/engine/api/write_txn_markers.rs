@@ -22,7 +22,6 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
-use kafkarium_protocol::newer_versions::MARKER_VERSION;
 use kafkarium_protocol::peer::{PeerResponse, TxnMarker, WriteTxnMarkersResponse};
 use std::sync::Arc;
 
@@ -50,8 +49,7 @@ fn parse_marker(marker: &WritableTxnMarker) -> TxnMarker {
         commits: marker.transaction_result,
         coordinator_epoch: marker.coordinator_epoch,
         // Version 1 does not have it: transaction version 0 applies.
-        transaction_version: i16::try_from(MARKER_VERSION.get(&marker.unknown_tagged_fields))
-            .unwrap_or(0),
+        transaction_version: marker.transaction_version.into(),
         partitions: marker.topics.iter().flat_map(topic_partitions).collect(),
     }
 }

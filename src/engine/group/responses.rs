@@ -155,7 +155,7 @@ impl FallibleResponse for ShareGroupHeartbeatResponse {
 
 impl FallibleResponse for StreamsGroupHeartbeatResponse {
     fn set_error(&mut self, error: ErrorCode) {
-        *self = StreamsGroupHeartbeatResponse { error_code: error.code(), ..Default::default() };
+        *self = Self::default().with_error_code(error.code()).with_status(None);
     }
 }
 

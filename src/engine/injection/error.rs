@@ -4,7 +4,6 @@ use crate::controller::image::MetadataImage;
 use kafkarium_base::injectable::ChosenError;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;
-use kafkarium_protocol::topic_ids::placeholder_to_id;
 use uuid::Uuid;
 
 /// An error for one request.
@@ -21,10 +20,9 @@ impl From<&ChosenError> for InjectedError {
     }
 }
 
-/// The name of a topic that a request gives by name, by id, or by an id in place of the name.
+/// The name of a topic that a request gives by name or by id.
 pub fn resolve_topic_name<'a>(image: &'a MetadataImage, name: &'a str, id: Uuid) -> &'a str {
-    let id = if id.is_nil() { placeholder_to_id(name) } else { Some(TopicId(id)) };
-    id.and_then(|id| image.topics.get(&id)).map_or(name, |topic| topic.name.as_str())
+    image.topics.get(&TopicId(id)).map_or(name, |topic| topic.name.as_str())
 }
 
 impl InjectedError {

@@ -73,7 +73,9 @@ impl InjectedError {
                 }
                 None => image.topic_ids.keys().any(|name| named(name)),
             },
-            Request::OffsetCommit(request) => request.topics.iter().any(|topic| named(&topic.name)),
+            Request::OffsetCommit(request) => {
+                request.topics.iter().any(|topic| matches(&topic.name, topic.topic_id))
+            }
             Request::TxnOffsetCommit(request) => {
                 request.topics.iter().any(|topic| named(&topic.name))
             }

@@ -157,14 +157,7 @@ impl InjectedError {
                     ListOffsetsPartitionResponse
                 )
             }
-            Request::OffsetCommit(request) => {
-                fail_topics!(
-                    request,
-                    OffsetCommitResponse,
-                    OffsetCommitResponseTopic,
-                    OffsetCommitResponsePartition
-                )
-            }
+            Request::OffsetCommit(request) => self.fail_offset_commit(request, image).into(),
             Request::TxnOffsetCommit(request) => fail_topics!(
                 request,
                 TxnOffsetCommitResponse,
@@ -173,6 +166,28 @@ impl InjectedError {
             ),
             _ => return None,
         })
+    }
+
+    fn fail_offset_commit(
+        &self,
+        request: &mut wire::OffsetCommitRequest,
+        image: &MetadataImage,
+    ) -> wire::OffsetCommitResponse {
+        let failed = OffsetCommitResponsePartition::default().with_error_code(self.error.code());
+        let topics = self.take_topics(&mut request.topics, |topic| {
+            self.matches_topic(image, &topic.name, topic.topic_id)
+        });
+
+        let topics = topics.into_iter().map(|topic| {
+            let partitions = topic
+                .partitions
+                .iter()
+                .map(|partition| failed.clone().with_partition_index(partition.partition_index))
+                .collect();
+            let response = OffsetCommitResponseTopic::default().with_partitions(partitions);
+            response.with_name(topic.name).with_topic_id(topic.topic_id)
+        });
+        wire::OffsetCommitResponse::default().with_topics(topics.collect())
     }
 
     fn fail_produce(
@@ -312,7 +327,7 @@ impl InjectedError {
             Request::ShareFetch(_) => failed!(ShareFetchResponse).into(),
             Request::ShareAcknowledge(_) => failed!(ShareAcknowledgeResponse).into(),
             Request::StreamsGroupHeartbeat(_) => {
-                wire::StreamsGroupHeartbeatResponse { error_code, ..Default::default() }.into()
+                failed!(StreamsGroupHeartbeatResponse).with_status(None).into()
             }
             other => admin_error_response(other, version, self.error)?,
         })
@@ -391,7 +406,7 @@ fn merge_errors(response: &mut Response, failed: Response) {
         }
         (Response::OffsetCommit(response), Response::OffsetCommit(failed)) => {
             replace_topics(&mut response.topics, failed.topics, |one, other| {
-                one.name == other.name
+                one.name == other.name && one.topic_id == other.topic_id
             });
         }
         (Response::TxnOffsetCommit(response), Response::TxnOffsetCommit(failed)) => {

@@ -16,7 +16,6 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
-use kafkarium_protocol::newer_versions::LOCK_TIMEOUT;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -70,7 +69,6 @@ pub struct PendingShareRequest {
     pub connection: ConnectionId,
     /// The client, if its access is limited.
     pub client: Option<Arc<ClientPrincipalAndHost>>,
-    pub version: i16,
     pub group: Arc<str>,
     pub member: Arc<str>,
     pub kind: ShareRequestKind,
@@ -149,11 +147,8 @@ pub(super) fn respond(
     let lock_ms = i32::try_from(lock_ms).unwrap_or(i32::MAX);
     match request.kind {
         ShareRequestKind::Acknowledge => {
-            let mut response = build_acknowledge_response(context, request);
-            if request.version >= 2 {
-                LOCK_TIMEOUT
-                    .set_tagged_value(&mut response.unknown_tagged_fields, i64::from(lock_ms));
-            }
+            let response = build_acknowledge_response(context, request)
+                .with_acquisition_lock_timeout_ms(lock_ms);
             cx.respond(request.token, response);
         }
         ShareRequestKind::Fetch(_) => {

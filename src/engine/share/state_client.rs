@@ -55,7 +55,7 @@ pub enum ShareStateOperationPurpose {
     /// A request of the APIs between brokers.
     State { token: RequestToken, api: ApiKey },
     /// DescribeShareGroupOffsets.
-    Describe { token: RequestToken, version: i16, groups: Vec<DescribeShareOffsetsGroup> },
+    Describe { token: RequestToken, groups: Vec<DescribeShareOffsetsGroup> },
     /// AlterShareGroupOffsets, with the response for success.
     Alter { token: RequestToken, group: Arc<str>, response: AlterShareGroupOffsetsResponse },
     /// DeleteShareGroupOffsets, with the response for success.

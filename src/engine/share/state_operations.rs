@@ -133,9 +133,8 @@ impl Broker {
             ShareStateOperationPurpose::State { token, api } => {
                 cx.respond(token, share_group_state::build_response(api, &responses))
             }
-            ShareStateOperationPurpose::Describe { token, version, groups } => {
-                let response =
-                    share_group_offsets::build_describe_response(version, &groups, &responses);
+            ShareStateOperationPurpose::Describe { token, groups } => {
+                let response = share_group_offsets::build_describe_response(&groups, &responses);
                 cx.respond(token, response);
             }
             ShareStateOperationPurpose::Alter { token, group, response } => {

@@ -19,8 +19,9 @@
 //! Each word is a function of `engine/api/mod.rs`, which requires a trait of the request's type: an
 //! API without a handler does not compile.
 //!
-//! Versions: from Kafka's own minimum up to the latest of `kafka-protocol`, and one more of
-//! OffsetCommit and OffsetFetch (`topic_ids.rs`) and of some other APIs (`newer_versions.rs`).
+//! Versions: from Kafka's own minimum up to the latest that the engine implements. Later ones that
+//! `kafka-protocol` knows are neither served nor requested.
+//!
 //! Produce is advertised from version 0 (KAFKA-18659: librdkafka's detection of compression needs
 //! it) and supported from 3, as in Kafka.
 

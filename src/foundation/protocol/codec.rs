@@ -1,15 +1,14 @@
 //! Requests and responses as closed enums, and their encoding: decoding by key and version,
 //! encoding into pieces.
 //!
-//! Invariant: `kafka-protocol` only decodes bytes that were checked first, because it allocates the
-//! lengths that a message claims. An unsupported API or version is refused here, with the reason
-//! for the connection.
+//! Invariant: `kafka-protocol` only decodes bytes that were checked first, because it does not
+//! limit the number of elements. An unsupported API or version is refused here, with the reason for
+//! the connection.
 
 use crate::api::{ApiKey, for_each_admin_api, for_each_api};
 use crate::fetch::{self, ClientFetchResponse};
 use crate::messages::*;
-use crate::schema::Schema;
-use crate::{newer_versions, schema, topic_ids, varint, walk};
+use crate::{schema, varint, walk};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use core::net::IpAddr;
 use core::ops::Range;
@@ -114,8 +113,7 @@ impl EncodedKafkaFrame {
     }
 }
 
-/// A message that can be encoded: by `kafka-protocol`, or by us for [`ClientFetchResponse`] and
-/// messages that it lacks.
+/// A message that can be encoded: by `kafka-protocol`, or by us for [`ClientFetchResponse`].
 trait EncodableKafkaMessage: Sized {
     fn header_version(version: i16) -> i16;
     fn decode_body(bytes: &mut Bytes, version: i16) -> Result<Self, String>;
@@ -137,27 +135,6 @@ impl<T: Encodable + Decodable + HeaderVersion> EncodableKafkaMessage for T {
         Ok(vec![to.freeze()])
     }
 }
-
-macro_rules! define_own_bodies {
-    ($($message:ident = $header_version:literal;)*) => {
-        $(impl EncodableKafkaMessage for $message {
-            fn header_version(_version: i16) -> i16 {
-                $header_version
-            }
-
-            fn decode_body(bytes: &mut Bytes, _version: i16) -> Result<$message, String> {
-                WireField::read_from(bytes)
-            }
-
-            fn encode_body(&self, _version: i16) -> Result<Vec<Bytes>, String> {
-                let mut to = BytesMut::with_capacity(256);
-                self.write_to(&mut to);
-                Ok(vec![to.freeze()])
-            }
-        })*
-    };
-}
-own_messages!(define_own_bodies);
 
 impl EncodableKafkaMessage for ClientFetchResponse {
     fn header_version(version: i16) -> i16 {
@@ -271,55 +248,8 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Requ
         Err(error) => return Err(malformed(error.to_string())),
     }
 
-    let (mut body, library_version) =
-        downgrade_to_decodable_version(api, version, schema::request(api), frame)
-            .map_err(malformed)?;
-    let request = Request::decode(api, library_version, &mut body).map_err(malformed)?;
+    let request = Request::decode(api, version, &mut frame).map_err(malformed)?;
     Ok((header, request))
-}
-
-/// Converts a body to a version that `kafka-protocol` can read, and returns that version.
-fn downgrade_to_decodable_version(
-    api: ApiKey,
-    version: i16,
-    schema: &Schema,
-    body: Bytes,
-) -> Result<(Bytes, i16), String> {
-    if let Some(library_version) = newer_versions::fallback_version(api, version) {
-        return Ok((
-            newer_versions::to_fallback_version(&body, schema, version)
-                .map_err(|error| error.to_string())?,
-            library_version,
-        ));
-    }
-
-    if !topic_ids::needs_id_conversion(api, version) {
-        return Ok((body, version));
-    }
-    let named = topic_ids::ids_to_placeholders(&body, schema, version)
-        .map_err(|error| error.to_string())?;
-    Ok((named, topic_ids::TOPIC_NAMES_UPTO))
-}
-
-/// Encodes a body, also in versions that `kafka-protocol` does not know.
-fn encode_versioned(
-    api: ApiKey,
-    version: i16,
-    schema: &Schema,
-    encode: impl Fn(i16) -> Result<Vec<Bytes>, String>,
-) -> Result<Vec<Bytes>, String> {
-    if let Some(library_version) = newer_versions::fallback_version(api, version) {
-        let fallback = encode(library_version)?.concat();
-        let body = newer_versions::from_fallback_version(&fallback, schema, library_version)
-            .map_err(|error| error.to_string())?;
-        return Ok(vec![body]);
-    }
-
-    if !topic_ids::needs_id_conversion(api, version) {
-        return encode(version);
-    }
-    let named = encode(topic_ids::TOPIC_NAMES_UPTO)?.concat();
-    Ok(vec![topic_ids::placeholders_to_ids(&named, schema)?])
 }
 
 /// The position of the client id in a request: after the API key, the version and the correlation
@@ -424,14 +354,12 @@ pub fn encode_response(
         head.put_u8(0);
     }
 
-    let schema = schema::response(header.api);
-    let body =
-        encode_versioned(header.api, header.version, schema, |version| response.encode(version))
-            .map_err(encode_error)?;
+    let body = response.encode(header.version).map_err(encode_error)?;
 
     // `kafka-protocol` also writes null in fields that are not nullable. Fetch has our own encoder,
     // and is large.
     if !matches!(response, Response::Fetch(_)) {
+        let schema = schema::response(header.api);
         for chunk in &body {
             let walked = walk::validate(chunk, schema, header.version, walk::MAX_RESPONSE_ELEMENTS);
             walked.map_err(|error| encode_error(error.to_string()))?;
@@ -471,10 +399,7 @@ pub fn encode_request(
         head.put_u8(0);
     }
 
-    let schema = schema::request(header.api);
-    let body =
-        encode_versioned(header.api, header.version, schema, |version| request.encode(version))
-            .map_err(malformed)?;
+    let body = request.encode(header.version).map_err(malformed)?;
     Ok(EncodedKafkaFrame::new(head, body))
 }
 
@@ -499,10 +424,7 @@ pub fn decode_response(
     walk::validate(&frame, schema::response(api), version, walk::MAX_RESPONSE_ELEMENTS)
         .map_err(|error| malformed(error.to_string()))?;
 
-    let (mut body, library_version) =
-        downgrade_to_decodable_version(api, version, schema::response(api), frame)
-            .map_err(malformed)?;
-    Ok((correlation_id, Response::decode(api, library_version, &mut body).map_err(malformed)?))
+    Ok((correlation_id, Response::decode(api, version, &mut frame).map_err(malformed)?))
 }
 
 /// Reads a response's header: the correlation id, and where the body starts.

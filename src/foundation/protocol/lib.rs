@@ -6,8 +6,7 @@
 //! the one response that contains records by reference. [`batch`] reads and changes batch headers;
 //! [`records`] and [`compression`] read the records, off the hot path. [`peer`] has the messages
 //! between brokers of one process, which are never encoded. [`field_tree`] formats a frame for
-//! people. [`topic_ids`] and [`newer_versions`] have versions that `kafka-protocol` does not
-//! support. [`sasl`] has what both sides of a login compute, [`throttle`] where a response says how
+//! people. [`sasl`] has what both sides of a login compute, [`throttle`] where a response says how
 //! long to wait. [`telemetry`] reads what clients measure, and [`varint`] numbers of variable
 //! length. [`topic_names`] has the rules for the names of topics, and [`requests`] builds the
 //! requests that many clients send.
@@ -25,7 +24,6 @@ pub mod field_tree;
 pub mod frame;
 pub mod ids;
 pub mod messages;
-pub mod newer_versions;
 pub mod peer;
 pub mod records;
 pub mod requests;
@@ -35,7 +33,6 @@ pub mod schema;
 pub mod share_state;
 pub mod telemetry;
 mod throttle;
-pub mod topic_ids;
 pub mod topic_names;
 pub mod varint;
 pub mod versions;

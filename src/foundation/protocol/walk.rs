@@ -1,10 +1,10 @@
 //! Checks the bytes of a message against its [`Schema`], field by field, before `kafka-protocol`
 //! decodes them.
 //!
-//! The crate trusts the lengths in a message: it allocates a claimed number of elements before it
-//! reads the first one. After this check every length and count is backed by bytes, no required
-//! field is null, tagged fields have their claimed length, and the number of elements is bounded,
-//! so decoding allocates a bounded multiple of the frame.
+//! The crate checks a claimed number of elements only against the remaining bytes, and an element
+//! of one byte may take hundreds in memory. After this check every length and count is backed by
+//! bytes, no required field is null, tagged fields have their claimed length, and the number of
+//! elements is bounded, so decoding allocates a bounded multiple of the frame.
 //!
 //! [`validate`] allocates nothing. With a [`KafkaMessageFieldVisitor`], the same code returns the
 //! position of each field (`field_tree.rs`). Values and record batches are not checked.

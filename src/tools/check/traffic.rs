@@ -525,8 +525,8 @@ impl Traffic {
     /// Records the ids of static members, and the offsets that a request commits. Those stay
     /// pending until the response to the commit, or to the end of their transaction.
     fn record_ids_and_offsets(&mut self, intercepted: &InterceptedRequest) {
-        let partition = |name: &str, index| {
-            TopicPartition::new(resolve_topic_name(intercepted.image, name, Uuid::nil()), index)
+        let partition = |name: &str, id, index| {
+            TopicPartition::new(resolve_topic_name(intercepted.image, name, id), index)
         };
         let writes_before = self.writes.len();
         let to_commit = |(partition, offset)| {
@@ -540,7 +540,10 @@ impl Traffic {
                     .iter()
                     .flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
                 let offsets = partitions.map(|(topic, it)| {
-                    (partition(&topic.name, it.partition_index), it.committed_offset)
+                    (
+                        partition(&topic.name, topic.topic_id, it.partition_index),
+                        it.committed_offset,
+                    )
                 });
                 self.pending.insert(
                     intercepted.token,
@@ -553,7 +556,10 @@ impl Traffic {
                     .iter()
                     .flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
                 let offsets = partitions.map(|(topic, it)| {
-                    (partition(&topic.name, it.partition_index), it.committed_offset)
+                    (
+                        partition(&topic.name, topic.topic_id, it.partition_index),
+                        it.committed_offset,
+                    )
                 });
                 self.transaction_offsets
                     .entry(request.transactional_id.to_string())

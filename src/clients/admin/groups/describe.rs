@@ -18,7 +18,9 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest,
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
-use kafka_protocol::protocol::StrBytes;
+use kafka_protocol::messages::{
+    StreamsGroupDescribeRequest, streams_group_describe_response as streams,
+};
 use kafkarium_base::groups::{
     LagWithoutCommit, NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag,
 };
@@ -26,7 +28,6 @@ use kafkarium_client::{ClientEnvironment, DestinationBroker};
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, streams};
 use kafkarium_protocol::requests::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -103,10 +104,7 @@ fn describe_streams_group(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<Option<GroupDescription>, AdminError> {
-    let request = StreamsGroupDescribeRequest {
-        group_ids: vec![StrBytes::from_string(group.to_owned())],
-        include_authorized_operations: false,
-    };
+    let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
     // A cluster without this API has no such groups.
     let result = send_request!(
         transport,
@@ -142,10 +140,10 @@ fn from_streams_group(found: streams::DescribedGroup) -> GroupDescription {
 
 /// Describes a member of a streams group: its tasks, and the partitions that the active ones read.
 fn from_streams_member(
-    member: streams::DescribedMember,
-    subtopologies: &[streams::DescribedSubtopology],
+    member: streams::Member,
+    subtopologies: &[streams::Subtopology],
 ) -> MemberDescription {
-    let streams::Assignment { active_tasks, standby_tasks, warmup_tasks } = &member.assignment;
+    let streams::Assignment { active_tasks, standby_tasks, warmup_tasks, .. } = &member.assignment;
 
     // A task reads the partition with its number in each source topic of its subtopology.
     let mut assigned = Vec::new();

@@ -18,7 +18,6 @@ use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::newer_versions::LAG;
 use std::collections::BTreeMap;
 
 /// A share group; `None` if the cluster cannot describe it.
@@ -119,8 +118,7 @@ pub(super) fn fetch_share_offsets(
                 topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
             for one in known {
                 let partition = (name.clone(), one.partition_index);
-                let lag = LAG.get(&one.unknown_tagged_fields);
-                lags.extend((lag >= 0).then(|| (partition.clone(), lag)));
+                lags.extend((one.lag >= 0).then(|| (partition.clone(), one.lag)));
                 offsets.insert(partition, one.start_offset);
             }
         }

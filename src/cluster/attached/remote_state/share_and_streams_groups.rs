@@ -8,13 +8,13 @@
 
 use super::PolledClusterState;
 use super::groups::{new_committed_offset, parse_group_state};
+use kafka_protocol::messages::streams_group_describe_response::{Subtopology, TaskIds};
 use kafka_protocol::messages::{DescribeShareGroupOffsetsResponse, ShareGroupDescribeResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::StreamsGroupDescribeResponse;
-use kafkarium_protocol::messages::streams::{DescribedSubtopology, TaskIds};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -137,7 +137,7 @@ impl PolledClusterState {
     /// task's number.
     fn task_partitions(
         &self,
-        subtopologies: &[DescribedSubtopology],
+        subtopologies: &[Subtopology],
         tasks: &[TaskIds],
     ) -> Vec<(String, i32)> {
         let mut partitions = Vec::new();

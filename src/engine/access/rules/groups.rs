@@ -21,25 +21,21 @@ use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
     OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
+use kafka_protocol::messages::streams_group_describe_response::DescribedGroup as DescribedStreamsGroup;
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatRequest,
     ConsumerGroupHeartbeatResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     DescribeGroupsRequest, DescribeGroupsResponse, GroupId, HeartbeatRequest, HeartbeatResponse,
     JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, ListGroupsRequest,
     ListGroupsResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
-    OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, SyncGroupRequest,
-    SyncGroupResponse, TopicName,
+    OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, StreamsGroupDescribeRequest,
+    StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
+    SyncGroupRequest, SyncGroupResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::acl::Operation::{Delete, Describe, Read};
 use kafkarium_base::acl::ResourceType;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::streams::DescribedGroup as DescribedStreamsGroup;
-use kafkarium_protocol::messages::{
-    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
-    StreamsGroupHeartbeatResponse,
-};
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, placeholder_to_id};
 
 const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
@@ -105,8 +101,9 @@ impl AuthorizableRequest for StreamsGroupHeartbeatRequest {
     /// Also checks the topics of the request's topology. The coordinator checks those of the
     /// group's topology.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let error_response =
-            |error_code| StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
+        let error_response = |error_code| {
+            StreamsGroupHeartbeatResponse::default().with_error_code(error_code).with_status(None)
+        };
         if !rights.allows_group(Read, &self.group_id) {
             return AuthzResult::Denied(error_response(GROUP_AUTH_FAILED).into());
         }
@@ -130,16 +127,13 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
         let denied =
             take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
         AuthzResult::allow_partially(denied, |denied| {
-            let group = |group_id| DescribedStreamsGroup {
-                group_id,
-                error_code: GROUP_AUTH_FAILED,
-                authorized_operations: OPERATIONS_OMITTED,
-                ..Default::default()
+            let group = |group_id| {
+                DescribedStreamsGroup::default()
+                    .with_group_id(group_id)
+                    .with_error_code(GROUP_AUTH_FAILED)
             };
-            StreamsGroupDescribeResponse {
-                groups: denied.into_iter().map(group).collect(),
-                ..Default::default()
-            }
+            StreamsGroupDescribeResponse::default()
+                .with_groups(denied.into_iter().map(group).collect())
         })
     }
 
@@ -173,13 +167,10 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
             if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
                 let message = "The described group uses topics that the client is not authorized \
                                to describe.";
-                *group = DescribedStreamsGroup {
-                    group_id: group.group_id.clone(),
-                    error_code: TOPIC_AUTH_FAILED,
-                    error_message: Some(StrBytes::from_static_str(message)),
-                    authorized_operations: OPERATIONS_OMITTED,
-                    ..Default::default()
-                };
+                *group = DescribedStreamsGroup::default()
+                    .with_group_id(group.group_id.clone())
+                    .with_error_code(TOPIC_AUTH_FAILED)
+                    .with_error_message(Some(StrBytes::from_static_str(message)));
             }
         }
     }
@@ -316,24 +307,11 @@ impl AuthorizableRequest for DeleteGroupsRequest {
     }
 }
 
-/// The topic in a request or response about offsets, which has a name, or an id as text. An unknown
-/// id has no name.
-fn resolve_topic_name<'a>(
-    rights: &Authorizer<'a>,
-    has_ids: bool,
-    name: &'a str,
-) -> Option<&'a str> {
-    match placeholder_to_id(name) {
-        Some(id) if has_ids => rights.topic_name(name, id.0),
-        _ => Some(name),
-    }
-}
-
 impl AuthorizableRequest for OffsetCommitRequest {
     type Response = OffsetCommitResponse;
 
     /// Needs Read on the group and on each topic.
-    fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let response = |topics: Vec<OffsetCommitRequestTopic>, error| {
             let partition = |index| {
                 OffsetCommitResponsePartition::default()
@@ -348,6 +326,7 @@ impl AuthorizableRequest for OffsetCommitRequest {
                     .collect();
                 OffsetCommitResponseTopic::default()
                     .with_name(topic.name)
+                    .with_topic_id(topic.topic_id)
                     .with_partitions(partitions)
             });
             OffsetCommitResponse::default().with_topics(topics.collect())
@@ -360,7 +339,8 @@ impl AuthorizableRequest for OffsetCommitRequest {
         }
 
         let denied = take_denied_items(&mut self.topics, |topic| {
-            resolve_topic_name(rights, version >= TOPIC_IDS_FROM, &topic.name)
+            rights
+                .topic_name(&topic.name, topic.topic_id)
                 .is_some_and(|name| !rights.allows_topic(Read, name))
         });
         if self.topics.is_empty() {
@@ -393,7 +373,7 @@ impl AuthorizableRequest for OffsetFetchRequest {
                 return false;
             }
 
-            let denied = remove_denied_topics(rights, version >= TOPIC_IDS_FROM, group);
+            let denied = remove_denied_topics(rights, group);
             if !denied.is_empty() {
                 results.push(response.with_topics(denied));
             }
@@ -406,15 +386,14 @@ impl AuthorizableRequest for OffsetFetchRequest {
     }
 
     /// For a request for all topics: returns only those that the client may describe.
-    fn filter_response(response: &mut OffsetFetchResponse, rights: &Authorizer, version: i16) {
+    fn filter_response(response: &mut OffsetFetchResponse, rights: &Authorizer, _version: i16) {
         response.topics.retain(|topic| rights.allows_topic(Describe, &topic.name));
         for group in &mut response.groups {
             // An unknown id gets an error, which reveals nothing.
-            let is_visible = |name: &str| {
-                resolve_topic_name(rights, version >= TOPIC_IDS_FROM, name)
-                    .is_none_or(|name| rights.allows_topic(Describe, name))
-            };
-            group.topics.retain(|topic| is_visible(&topic.name));
+            group.topics.retain(|topic| {
+                let name = rights.topic_name(&topic.name, topic.topic_id);
+                name.is_none_or(|name| rights.allows_topic(Describe, name))
+            });
         }
     }
 
@@ -434,12 +413,12 @@ impl AuthorizableRequest for OffsetFetchRequest {
 /// Removes the topics that the client may not describe, and returns their errors.
 fn remove_denied_topics(
     rights: &Authorizer,
-    has_ids: bool,
     group: &mut OffsetFetchRequestGroup,
 ) -> Vec<OffsetFetchResponseTopics> {
     let Some(topics) = &mut group.topics else { return Vec::new() };
     let denied = take_denied_items(topics, |topic| {
-        resolve_topic_name(rights, has_ids, &topic.name)
+        rights
+            .topic_name(&topic.name, topic.topic_id)
             .is_some_and(|name| !rights.allows_topic(Describe, name))
     });
 
@@ -451,7 +430,10 @@ fn remove_denied_topics(
     };
     let topic = |topic: OffsetFetchRequestTopics| {
         let partitions = topic.partition_indexes.iter().map(partition).collect();
-        OffsetFetchResponseTopics::default().with_name(topic.name).with_partitions(partitions)
+        OffsetFetchResponseTopics::default()
+            .with_name(topic.name)
+            .with_topic_id(topic.topic_id)
+            .with_partitions(partitions)
     };
     denied.into_iter().map(topic).collect()
 }

@@ -3,18 +3,15 @@
 
 use super::requests::{self, EXISTING_IDS, group};
 use super::{produce, secured_cluster};
+use crate::api::visible::TOPIC_IDS_FROM;
 use crate::group::tests::Cluster;
 use kafka_protocol::messages as m;
 use kafkarium_base::acl::{CLUSTER_NAME, Operation, ResourceType, WILDCARD};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::TopicId;
-use kafkarium_protocol::messages::{
-    StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes,
-};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, to_str_bytes};
 use kafkarium_protocol::requests::TRANSACTION_KEY;
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use std::collections::BTreeSet;
 use uuid::Uuid;
 
@@ -161,14 +158,10 @@ pub(super) fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
             m::DescribeShareGroupOffsetsRequest,
             groups = vec![share_offsets]
         )),
-        Request::StreamsGroupDescribe(StreamsGroupDescribeRequest {
-            group_ids: vec![streamers],
-            ..Default::default()
-        }),
-        Request::StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest {
-            member_id: to_str_bytes("b"),
-            ..stale
-        }),
+        Request::StreamsGroupDescribe(
+            StreamsGroupDescribeRequest::default().with_group_ids(vec![streamers.into()]),
+        ),
+        Request::StreamsGroupHeartbeat(stale.with_member_id(to_str_bytes("b"))),
         Request::DescribeTransactions(with!(
             m::DescribeTransactionsRequest,
             transactional_ids = vec![m::TransactionalId(payments)]
@@ -176,11 +169,7 @@ pub(super) fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
         Request::DescribeLogDirs(with!(m::DescribeLogDirsRequest, topics = None)),
     ];
     if version >= TOPIC_IDS_FROM {
-        let topic = with!(
-            OffsetFetchRequestTopics,
-            name = id_to_placeholder(TopicId(orders)),
-            partition_indexes = vec![0]
-        );
+        let topic = with!(OffsetFetchRequestTopics, topic_id = orders, partition_indexes = vec![0]);
         all.extend([offsets(Some(vec![topic])), Request::Metadata(requests::metadata("", orders))]);
     }
     all.retain(|request| request.api().supports_version(version));

@@ -1,16 +1,18 @@
 //! Requests of every API for the tests of rights, and the rights that each needs. They name the
 //! topic `orders`, the transactional id `tx`, and the group `billing` or one of [`EXISTING_IDS`].
 
+use crate::api::visible::TOPIC_IDS_FROM;
 use kafka_protocol::messages as m;
+use kafka_protocol::messages::streams_group_heartbeat_request::{
+    Endpoint, Subtopology, TopicInfo, Topology,
+};
 use kafkarium_base::acl::{Operation, ResourceType};
 use kafkarium_protocol::codec::Request;
-use kafkarium_protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};
 use kafkarium_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes,
 };
 use kafkarium_protocol::records::BatchBuilder;
 use kafkarium_protocol::requests::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use uuid::Uuid;
 
 /// A consumer, a share and a Streams group, and a transactional id. In a populated cluster all of
@@ -132,24 +134,24 @@ pub(crate) fn streams_join(
     sources: &[&str],
     changelogs: &[&str],
 ) -> StreamsGroupHeartbeatRequest {
-    let changelog = |name: &&str| TopicInfo { name: to_str_bytes(name), ..TopicInfo::default() };
-    let subtopology = Subtopology {
-        source_topics: sources.iter().map(|name| to_str_bytes(name)).collect(),
-        state_changelog_topics: changelogs.iter().map(changelog).collect(),
-        ..Subtopology::default()
-    };
-    StreamsGroupHeartbeatRequest {
-        group_id: to_str_bytes(group),
-        member_id: to_str_bytes("a"),
-        endpoint_information_epoch: -1,
-        rebalance_timeout_ms: 10_000,
-        topology: Some(Topology { epoch: 1, subtopologies: vec![subtopology] }),
-        active_tasks: Some(Vec::new()),
-        standby_tasks: Some(Vec::new()),
-        warmup_tasks: Some(Vec::new()),
-        user_endpoint: Some(Endpoint { host: to_str_bytes("localhost"), port: 8080 }),
-        ..StreamsGroupHeartbeatRequest::default()
-    }
+    let changelog = |name: &&str| TopicInfo::default().with_name(to_str_bytes(name).into());
+    let subtopology = Subtopology::default()
+        .with_source_topics(sources.iter().map(|name| to_str_bytes(name).into()).collect())
+        .with_state_changelog_topics(changelogs.iter().map(changelog).collect());
+    StreamsGroupHeartbeatRequest::default()
+        .with_group_id(to_str_bytes(group).into())
+        .with_member_id(to_str_bytes("a"))
+        .with_endpoint_information_epoch(-1)
+        .with_rebalance_timeout_ms(10_000)
+        .with_topology(Some(
+            Topology::default().with_epoch(1).with_subtopologies(vec![subtopology]),
+        ))
+        .with_active_tasks(Some(Vec::new()))
+        .with_standby_tasks(Some(Vec::new()))
+        .with_warmup_tasks(Some(Vec::new()))
+        .with_user_endpoint(Some(
+            Endpoint::default().with_host(to_str_bytes("localhost")).with_port(8080),
+        ))
 }
 
 fn topic() -> m::TopicName {
@@ -224,14 +226,15 @@ fn topic_requests(id: Uuid, version: i16) -> Vec<Request> {
 fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
     let [consumers, _, streamers, _] = EXISTING_IDS;
     let consumer_group = || m::GroupId(to_str_bytes(consumers));
-    let name = if version >= TOPIC_IDS_FROM {
-        id_to_placeholder(kafkarium_protocol::ids::TopicId(id))
+    let (name, id) = if version >= TOPIC_IDS_FROM {
+        (m::TopicName::default(), id)
     } else {
-        topic()
+        (topic(), Uuid::nil())
     };
     let committed = with!(
         m::offset_commit_request::OffsetCommitRequestTopic,
         name = name.clone(),
+        topic_id = id,
         partitions = vec![Default::default()]
     );
     let old = with!(
@@ -242,6 +245,7 @@ fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
     let new = with!(
         m::offset_fetch_request::OffsetFetchRequestTopics,
         name = name,
+        topic_id = id,
         partition_indexes = vec![0]
     );
     let requested = with!(
@@ -293,10 +297,10 @@ fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
             group_ids = vec![consumer_group()]
         )),
         Request::StreamsGroupHeartbeat(streams_join(streamers, &["orders"], &[])),
-        Request::StreamsGroupDescribe(StreamsGroupDescribeRequest {
-            group_ids: vec![to_str_bytes(streamers)],
-            ..Default::default()
-        }),
+        Request::StreamsGroupDescribe(
+            StreamsGroupDescribeRequest::default()
+                .with_group_ids(vec![to_str_bytes(streamers).into()]),
+        ),
     ]
 }
 

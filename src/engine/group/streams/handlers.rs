@@ -19,11 +19,11 @@ use crate::group::streams::update::{
 use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
-use kafkarium_base::time::Instant;
-use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::streams::{
+use kafka_protocol::messages::streams_group_heartbeat_response::{
     Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition,
 };
+use kafkarium_base::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::{StreamsGroupHeartbeatResponse, to_str_bytes};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -236,7 +236,9 @@ impl GroupShard {
         let group = self.streams.get(id);
         let mut status: Vec<Status> = Vec::new();
         let mut add_status = |code: i8, detail: &str| {
-            status.push(Status { status_code: code, status_detail: to_str_bytes(detail) })
+            status.push(
+                Status::default().with_status_code(code).with_status_detail(to_str_bytes(detail)),
+            )
         };
 
         if result.is_stale {
@@ -270,21 +272,21 @@ impl GroupShard {
         let endpoint_epoch =
             group.map_or(0, |group| group.endpoint_epoch) + i32::from(result.moves_endpoint);
         let endpoints = || partitions_by_endpoint(image, &result.topology);
-        StreamsGroupHeartbeatResponse {
-            member_id: to_str_bytes(&heartbeat.member),
-            member_epoch: result.current.epoch,
-            heartbeat_interval_ms: i32::try_from(settings.timeouts.heartbeat_interval_ms)
-                .unwrap_or(i32::MAX),
+        StreamsGroupHeartbeatResponse::default()
+            .with_member_id(to_str_bytes(&heartbeat.member))
+            .with_member_epoch(result.current.epoch)
+            .with_heartbeat_interval_ms(
+                i32::try_from(settings.timeouts.heartbeat_interval_ms).unwrap_or(i32::MAX),
+            )
             // Null would mean that the statuses are unchanged.
-            status: Some(status),
-            active_tasks: tasks(&result.current.assigned.active),
-            standby_tasks: tasks(&result.current.assigned.standby),
-            warmup_tasks: tasks(&result.current.assigned.warmup),
-            endpoint_information_epoch: endpoint_epoch,
-            partitions_by_user_endpoint: (endpoint_epoch != heartbeat.endpoint_epoch)
-                .then(endpoints),
-            ..StreamsGroupHeartbeatResponse::default()
-        }
+            .with_status(Some(status))
+            .with_active_tasks(tasks(&result.current.assigned.active))
+            .with_standby_tasks(tasks(&result.current.assigned.standby))
+            .with_warmup_tasks(tasks(&result.current.assigned.warmup))
+            .with_endpoint_information_epoch(endpoint_epoch)
+            .with_partitions_by_user_endpoint(
+                (endpoint_epoch != heartbeat.endpoint_epoch).then(endpoints),
+            )
     }
 
     /// Handles the heartbeat of a member that leaves for good, or of a static member that leaves
@@ -313,12 +315,10 @@ impl GroupShard {
             group.record_shutdown_request(heartbeat);
         }
         let member_id = to_str_bytes(&heartbeat.member);
-        let response = StreamsGroupHeartbeatResponse {
-            member_id,
-            member_epoch: heartbeat.epoch,
-            status: Some(Vec::new()),
-            ..Default::default()
-        };
+        let response = StreamsGroupHeartbeatResponse::default()
+            .with_member_id(member_id)
+            .with_member_epoch(heartbeat.epoch)
+            .with_status(Some(Vec::new()));
 
         if heartbeat.epoch == STATIC_LEAVE_EPOCH {
             let mut update = self.streams_group_updater(cx, context, id);
@@ -426,10 +426,11 @@ fn group_settings(context: &CoordinatorContext, id: &str) -> ResolvedStreamsConf
 }
 
 /// Tasks in the form of the protocol.
-pub(crate) fn tasks_to_wire(tasks: &SubtopologyTasks) -> Vec<TaskIds> {
-    let ids = |(id, numbers): (&Arc<str>, &BTreeSet<i32>)| TaskIds {
-        subtopology_id: to_str_bytes(id),
-        partitions: numbers.iter().copied().collect(),
+fn tasks_to_wire(tasks: &SubtopologyTasks) -> Vec<TaskIds> {
+    let ids = |(id, numbers): (&Arc<str>, &BTreeSet<i32>)| {
+        TaskIds::default()
+            .with_subtopology_id(to_str_bytes(id))
+            .with_partitions(numbers.iter().copied().collect())
     };
     tasks.iter().map(ids).collect()
 }
@@ -470,11 +471,18 @@ fn partitions_by_endpoint(
         .filter_map(|(id, member)| {
             let (host, port) = member.endpoint.as_ref()?;
             let TasksByRole { active, standby, warmup } = image.current_assignment(id).assigned;
-            Some(EndpointToPartitions {
-                user_endpoint: Endpoint { host: to_str_bytes(host), port: *port },
-                active_partitions: task_partitions_to_wire(image, topology, &[&active]),
-                standby_partitions: task_partitions_to_wire(image, topology, &[&standby, &warmup]),
-            })
+            Some(
+                EndpointToPartitions::default()
+                    .with_user_endpoint(
+                        Endpoint::default().with_host(to_str_bytes(host)).with_port(*port),
+                    )
+                    .with_active_partitions(task_partitions_to_wire(image, topology, &[&active]))
+                    .with_standby_partitions(task_partitions_to_wire(
+                        image,
+                        topology,
+                        &[&standby, &warmup],
+                    )),
+            )
         })
         .collect()
 }
@@ -492,9 +500,10 @@ fn task_partitions_to_wire(
     );
     found
         .into_iter()
-        .map(|(topic, numbers)| TopicPartition {
-            topic: to_str_bytes(&topic),
-            partitions: numbers.iter().copied().collect(),
+        .map(|(topic, numbers)| {
+            TopicPartition::default()
+                .with_topic(to_str_bytes(&topic).into())
+                .with_partitions(numbers.iter().copied().collect())
         })
         .collect()
 }
@@ -503,10 +512,8 @@ fn task_partitions_to_wire(
 pub(crate) fn heartbeat_error_response(
     error: &GroupCoordinatorError,
 ) -> StreamsGroupHeartbeatResponse {
-    StreamsGroupHeartbeatResponse {
-        error_code: error.error.code(),
-        error_message: (!error.message.is_empty()).then(|| to_str_bytes(&error.message)),
-        status: Some(Vec::new()),
-        ..StreamsGroupHeartbeatResponse::default()
-    }
+    StreamsGroupHeartbeatResponse::default()
+        .with_error_code(error.error.code())
+        .with_error_message((!error.message.is_empty()).then(|| to_str_bytes(&error.message)))
+        .with_status(Some(Vec::new()))
 }

@@ -7,7 +7,7 @@ use crate::group::streams::record::{
     NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember,
     StreamsOnlyRecord, TasksByRole,
 };
-use kafkarium_protocol::messages::streams::Topology;
+use kafka_protocol::messages::streams_group_heartbeat_request::Topology;
 use std::sync::Arc;
 
 /// The state of a Streams group (`StreamsGroupState`).
@@ -42,10 +42,13 @@ impl StreamsGroupState {
 pub(crate) type StreamsGroupImage = ModernGroupImage<StreamsGroupType>;
 
 /// The state that only Streams groups have.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct StreamsGroupType {
     topology: Option<Arc<Topology>>,
 }
+
+// `kafka-protocol` derives only `PartialEq`, but a topology has no floating-point numbers.
+impl Eq for StreamsGroupType {}
 
 impl ModernGroupType for StreamsGroupType {
     type Epoch = StreamsEpochRecord;

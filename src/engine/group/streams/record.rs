@@ -13,8 +13,8 @@ use crate::group::consumer::record::{MemberReconciliationState, put_nullable, re
 use crate::group::modern::ModernGroupRecord;
 use crate::group::streams::image::StreamsGroupType;
 use bytes::{BufMut, Bytes, BytesMut};
-use kafkarium_protocol::messages::WireField;
-use kafkarium_protocol::messages::streams::Topology;
+use kafka_protocol::messages::streams_group_heartbeat_request::Topology;
+use kafka_protocol::protocol::{Decodable, Encodable};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -131,11 +131,14 @@ pub struct StreamsAssignment {
 pub(crate) type StreamsGroupRecord = ModernGroupRecord<StreamsGroupType>;
 
 /// A record that only Streams groups have. `None` as value is a tombstone.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum StreamsOnlyRecord {
     /// The application's topology.
     Topology(Option<Topology>),
 }
+
+// `kafka-protocol` derives only `PartialEq`, but a topology has no floating-point numbers.
+impl Eq for StreamsOnlyRecord {}
 
 impl StreamsGroupRecord {
     /// The record types, with which keys begin.
@@ -174,7 +177,7 @@ impl StreamsGroupRecord {
                 write_current_assignment(&mut to, value.as_ref()?)
             }
             StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(value)) => {
-                value.as_ref()?.write_to(&mut to)
+                write_topology(&mut to, value.as_ref()?)
             }
         }
         Some(to.freeze())
@@ -191,9 +194,9 @@ impl StreamsGroupRecord {
         value: Option<&[u8]>,
     ) -> Result<StreamsGroupRecord, CoordinatorDecodeError> {
         if kind == TOPOLOGY_KEY {
-            return Ok(StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(
-                value.map(read_topology).transpose()?,
-            )));
+            let after_version = value.map(|bytes| bytes.get(2..).unwrap_or_default());
+            let topology = after_version.map(read_topology).transpose()?;
+            return Ok(StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(topology)));
         }
 
         let mut value = value
@@ -224,9 +227,35 @@ impl StreamsGroupRecord {
     }
 }
 
-fn read_topology(bytes: &[u8]) -> Result<Topology, CoordinatorDecodeError> {
-    let after_version = bytes.get(2..).ok_or(CoordinatorDecodeError)?;
-    Topology::read_from(&mut Bytes::copy_from_slice(after_version))
+/// Writes a topology, which has the same bytes here as in version 0 of StreamsGroupHeartbeat. The
+/// tags of a request mean nothing in a record, so they are left out.
+pub(crate) fn write_topology(to: &mut BytesMut, topology: &Topology) {
+    let mut topology = topology.clone();
+    topology.unknown_tagged_fields.clear();
+    for subtopology in &mut topology.subtopologies {
+        subtopology.unknown_tagged_fields.clear();
+        for group in &mut subtopology.copartition_groups {
+            group.unknown_tagged_fields.clear();
+        }
+
+        let changelogs = subtopology.state_changelog_topics.iter_mut();
+        for topic in changelogs.chain(&mut subtopology.repartition_source_topics) {
+            topic.unknown_tagged_fields.clear();
+            for config in &mut topic.topic_configs {
+                config.unknown_tagged_fields.clear();
+            }
+        }
+    }
+
+    topology.encode(to, VALUE_VERSION).expect("version 0 has every field");
+}
+
+/// Reads what [`write_topology`] has written.
+///
+/// # Errors
+/// If the bytes are no topology.
+pub(crate) fn read_topology(bytes: &[u8]) -> Result<Topology, CoordinatorDecodeError> {
+    Topology::decode(&mut Bytes::copy_from_slice(bytes), VALUE_VERSION)
         .map_err(|_| CoordinatorDecodeError)
 }
 
@@ -529,7 +558,7 @@ pub(in crate::group) mod tests {
         let stored = value(b"\0");
 
         for read in [&stored, &value(b"\x01\x09\x02ab")] {
-            let topology = read_topology(read).expect("a topology");
+            let topology = read_topology(&read[2..]).expect("a topology");
             assert_eq!(topology.subtopologies[0].repartition_sink_topics[0].as_str(), "out");
 
             let record = StreamsGroupRecord::Own(StreamsOnlyRecord::Topology(Some(topology)));

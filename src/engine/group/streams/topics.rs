@@ -12,10 +12,9 @@
 use crate::controller::image::MetadataImage;
 use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::image::metadata_hash;
-use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::streams::{Subtopology, TopicInfo, Topology};
 use kafkarium_protocol::topic_names::{is_internal, is_valid_name};
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -220,7 +219,7 @@ pub(crate) fn summarize<T: Borrow<str>>(items: &[T], others: &str) -> String {
 
 fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
     CreatableTopic::default()
-        .with_name(TopicName(info.name.clone()))
+        .with_name(info.name.clone())
         .with_num_partitions(partitions)
         .with_replication_factor(if info.replication_factor == 0 {
             -1

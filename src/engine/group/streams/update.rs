@@ -20,9 +20,9 @@ use crate::group::streams::record::{
     StreamsOnlyRecord, StreamsTaskRole, TasksByRole,
 };
 use crate::group::streams::topics::{ConfiguredTopology, resolve_topology, topic_names};
+use kafka_protocol::messages::streams_group_heartbeat_request::Topology;
 use kafkarium_base::acl::Operation::{Create, Describe};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::streams::Topology;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -12,7 +12,6 @@ use kafkarium_base::groups::lag;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;
-use kafkarium_protocol::topic_ids::{id_to_placeholder, placeholder_to_id};
 
 #[test]
 fn lag_is_never_below_zero() {
@@ -336,11 +335,11 @@ fn from_version_10_on_a_topic_is_identified_by_its_id() {
     let ours = cluster.broker().metadata_image().topic_ids[TOPIC];
     let other = TopicId(uuid::Uuid::from_u128(99));
     let mut commit_error = |id: TopicId, number: i32| {
-        let mut commit = commit(TOPIC, 7, "", -1);
-        commit.topics[0].name = id_to_placeholder(id);
+        let mut commit = commit("", 7, "", -1);
+        commit.topics[0].topic_id = id.0;
         commit.topics[0].partitions[0].partition_index = number;
         let response = call!(cluster, OffsetCommit, 10, commit);
-        assert_eq!(response.topics[0].name, id_to_placeholder(id));
+        assert_eq!(response.topics[0].topic_id, id.0);
         ErrorCode::from_code(response.topics[0].partitions[0].error_code)
     };
     assert_eq!(commit_error(ours, 0), ErrorCode::None);
@@ -351,10 +350,8 @@ fn from_version_10_on_a_topic_is_identified_by_its_id() {
         "a later topic of the same name has another id"
     );
     let mut fetched = |requested: Option<Vec<TopicId>>| {
-        let topic = |id| {
-            OffsetFetchRequestTopics::default()
-                .with_name(id_to_placeholder(id))
-                .with_partition_indexes(vec![0])
+        let topic = |id: TopicId| {
+            OffsetFetchRequestTopics::default().with_topic_id(id.0).with_partition_indexes(vec![0])
         };
         let requested = requested.map(|ids| ids.into_iter().map(topic).collect());
         let group =
@@ -364,16 +361,12 @@ fn from_version_10_on_a_topic_is_identified_by_its_id() {
         let topics = response.groups.remove(0).topics.into_iter();
         let results = topics.map(|topic| {
             let one = &topic.partitions[0];
-            (
-                placeholder_to_id(&topic.name),
-                one.committed_offset,
-                ErrorCode::from_code(one.error_code),
-            )
+            (TopicId(topic.topic_id), one.committed_offset, ErrorCode::from_code(one.error_code))
         });
         results.collect::<Vec<_>>()
     };
-    assert_eq!(fetched(None), [(Some(ours), 7, ErrorCode::None)]);
-    let results = [(Some(ours), 7, ErrorCode::None), (Some(other), -1, ErrorCode::UnknownTopicId)];
+    assert_eq!(fetched(None), [(ours, 7, ErrorCode::None)]);
+    let results = [(ours, 7, ErrorCode::None), (other, -1, ErrorCode::UnknownTopicId)];
     assert_eq!(fetched(Some(vec![other, ours])), results);
 }
 

@@ -2,8 +2,10 @@
 
 use super::{Cluster, GROUP, TOPIC, to_str_bytes};
 use kafka_protocol::messages as m;
+use kafka_protocol::messages::streams_group_heartbeat_request::{
+    KeyValue, Subtopology, TaskIds, TopicInfo, Topology,
+};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::streams::{KeyValue, Subtopology, TaskIds, TopicInfo, Topology};
 use kafkarium_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
 };
@@ -18,24 +20,20 @@ fn cluster() -> Cluster {
 /// Reads orders, repartitions them by city, and counts them: two subtopologies with a topic
 /// between.
 fn topology() -> Topology {
-    let info = |name: &str, key: &str, value: &str| TopicInfo {
-        name: to_str_bytes(name),
-        topic_configs: vec![KeyValue { key: to_str_bytes(key), value: to_str_bytes(value) }],
-        ..TopicInfo::default()
+    let info = |name: &str, key: &str, value: &str| {
+        TopicInfo::default().with_name(to_str_bytes(name).into()).with_topic_configs(vec![
+            KeyValue::default().with_key(to_str_bytes(key)).with_value(to_str_bytes(value)),
+        ])
     };
-    let reads = Subtopology {
-        subtopology_id: to_str_bytes("0"),
-        source_topics: vec![to_str_bytes(TOPIC)],
-        repartition_sink_topics: vec![to_str_bytes(BY_CITY)],
-        ..Subtopology::default()
-    };
-    let counts = Subtopology {
-        subtopology_id: to_str_bytes("1"),
-        repartition_source_topics: vec![info(BY_CITY, "cleanup.policy", "delete")],
-        state_changelog_topics: vec![info(COUNTS, "cleanup.policy", "compact")],
-        ..Subtopology::default()
-    };
-    Topology { epoch: 0, subtopologies: vec![reads, counts] }
+    let reads = Subtopology::default()
+        .with_subtopology_id(to_str_bytes("0"))
+        .with_source_topics(vec![to_str_bytes(TOPIC).into()])
+        .with_repartition_sink_topics(vec![to_str_bytes(BY_CITY).into()]);
+    let counts = Subtopology::default()
+        .with_subtopology_id(to_str_bytes("1"))
+        .with_repartition_source_topics(vec![info(BY_CITY, "cleanup.policy", "delete")])
+        .with_state_changelog_topics(vec![info(COUNTS, "cleanup.policy", "compact")]);
+    Topology::default().with_epoch(0).with_subtopologies(vec![reads, counts])
 }
 
 /// A member that takes over its assignment at once.
@@ -62,28 +60,27 @@ impl StreamsMember {
 
     fn request(&self) -> StreamsGroupHeartbeatRequest {
         let joins = self.epoch == 0;
-        StreamsGroupHeartbeatRequest {
-            group_id: to_str_bytes(GROUP),
-            member_id: to_str_bytes(self.id),
-            member_epoch: self.epoch,
-            instance_id: self.instance.map(to_str_bytes),
-            rebalance_timeout_ms: if joins { 10_000 } else { -1 },
-            topology: joins.then(|| self.topology.clone()),
-            active_tasks: Some(self.active.clone()),
-            standby_tasks: Some(self.standby.clone()),
-            warmup_tasks: Some(Vec::new()),
-            process_id: joins.then(|| to_str_bytes(self.instance.unwrap_or(self.id))),
-            ..StreamsGroupHeartbeatRequest::default()
-        }
+        StreamsGroupHeartbeatRequest::default()
+            .with_group_id(to_str_bytes(GROUP).into())
+            .with_member_id(to_str_bytes(self.id))
+            .with_member_epoch(self.epoch)
+            .with_instance_id(self.instance.map(to_str_bytes))
+            .with_rebalance_timeout_ms(if joins { 10_000 } else { -1 })
+            .with_topology(joins.then(|| self.topology.clone()))
+            .with_active_tasks(Some(self.active.clone()))
+            .with_standby_tasks(Some(self.standby.clone()))
+            .with_warmup_tasks(Some(Vec::new()))
+            .with_process_id(joins.then(|| to_str_bytes(self.instance.unwrap_or(self.id))))
     }
 
     fn heartbeat(&mut self, cluster: &mut Cluster) -> StreamsGroupHeartbeatResponse {
         let response = send_heartbeat(cluster, self.request());
         if response.error_code == 0 {
             self.epoch = response.member_epoch;
-            self.active = response.active_tasks.clone().unwrap_or(std::mem::take(&mut self.active));
+            self.active =
+                response.active_tasks.as_deref().map_or(self.active.clone(), to_owned_tasks);
             self.standby =
-                response.standby_tasks.clone().unwrap_or(std::mem::take(&mut self.standby));
+                response.standby_tasks.as_deref().map_or(self.standby.clone(), to_owned_tasks);
         }
         response
     }
@@ -92,6 +89,16 @@ impl StreamsMember {
     fn tasks(&self) -> Vec<String> {
         task_names(&self.active)
     }
+}
+
+/// The tasks of a response, as the next request reports them.
+fn to_owned_tasks(assigned: &[m::streams_group_heartbeat_response::TaskIds]) -> Vec<TaskIds> {
+    let owned = assigned.iter().map(|ids| {
+        TaskIds::default()
+            .with_subtopology_id(ids.subtopology_id.clone())
+            .with_partitions(ids.partitions.clone())
+    });
+    owned.collect()
 }
 
 fn task_names(tasks: &[TaskIds]) -> Vec<String> {
@@ -116,10 +123,8 @@ fn error(response: &StreamsGroupHeartbeatResponse) -> ErrorCode {
 }
 
 fn state(cluster: &mut Cluster) -> String {
-    let describe = StreamsGroupDescribeRequest {
-        group_ids: vec![to_str_bytes(GROUP)],
-        include_authorized_operations: false,
-    };
+    let describe =
+        StreamsGroupDescribeRequest::default().with_group_ids(vec![to_str_bytes(GROUP).into()]);
     call!(cluster, StreamsGroupDescribe, 0, describe).groups[0].group_state.to_string()
 }
 
@@ -174,12 +179,9 @@ fn tasks_move_to_a_new_member_when_they_are_revoked() {
         (2, 2, "Stable")
     );
     assert_eq!(first.epoch, second.epoch);
-    let stale = StreamsGroupHeartbeatRequest { member_epoch: first.epoch - 2, ..first.request() };
+    let stale = first.request().with_member_epoch(first.epoch - 2);
     assert_eq!(error(&send_heartbeat(&mut cluster, stale)), ErrorCode::FencedMemberEpoch);
-    let left = send_heartbeat(
-        &mut cluster,
-        StreamsGroupHeartbeatRequest { member_epoch: -1, ..second.request() },
-    );
+    let left = send_heartbeat(&mut cluster, second.request().with_member_epoch(-1));
     assert_eq!((error(&left), left.member_epoch), (ErrorCode::None, -1));
     first.heartbeat(&mut cluster);
     assert_eq!(first.tasks().len(), 4);
@@ -205,10 +207,7 @@ fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
         other.heartbeat(&mut cluster);
     }
     assert_eq!(error(&new.heartbeat(&mut cluster)), ErrorCode::UnreleasedInstanceId);
-    let leave = |member: &StreamsMember| StreamsGroupHeartbeatRequest {
-        member_epoch: -2,
-        ..member.request()
-    };
+    let leave = |member: &StreamsMember| member.request().with_member_epoch(-2);
     assert_eq!(send_heartbeat(&mut cluster, leave(&old)).member_epoch, -2);
     cluster.advance(6_000);
     other.heartbeat(&mut cluster);
@@ -284,11 +283,7 @@ fn a_member_that_leaves_can_shut_the_others_down() {
     let mut first = start_member(&mut cluster);
     let mut second = StreamsMember::new("b");
     second.heartbeat(&mut cluster);
-    let last = StreamsGroupHeartbeatRequest {
-        member_epoch: -1,
-        shutdown_application: true,
-        ..second.request()
-    };
+    let last = second.request().with_member_epoch(-1).with_shutdown_application(true);
     assert_eq!(error(&send_heartbeat(&mut cluster, last)), ErrorCode::None);
     let response = first.heartbeat(&mut cluster);
     let status = &response.status.expect("it is to shut down")[0];
@@ -330,11 +325,13 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
     };
     assert_eq!(invalid(&fixed, &mut cluster), ErrorCode::StreamsInvalidTopology);
     let without_source = |request: &mut StreamsGroupHeartbeatRequest| {
-        request.topology = Some(Topology { epoch: 0, subtopologies: vec![Subtopology::default()] });
+        request.topology = Some(
+            Topology::default().with_epoch(0).with_subtopologies(vec![Subtopology::default()]),
+        );
     };
     assert_eq!(invalid(&without_source, &mut cluster), ErrorCode::StreamsInvalidTopology);
     let mut lost = StreamsMember::new("a");
-    lost.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing")];
+    lost.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing").into()];
     let response = lost.heartbeat(&mut cluster);
     let status = &response.status.expect("something is wrong")[0];
     assert_eq!(
@@ -355,10 +352,10 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
 fn the_status_has_the_reason_why_internal_topics_are_not_created() {
     let mut cluster = cluster();
     let mut member = StreamsMember::new("a");
-    let changelog = |number| TopicInfo {
-        name: to_str_bytes(&format!("log-{number}")),
-        replication_factor: 9,
-        ..TopicInfo::default()
+    let changelog = |number| {
+        TopicInfo::default()
+            .with_name(to_str_bytes(&format!("log-{number}")).into())
+            .with_replication_factor(9)
     };
     member.topology.subtopologies[1].state_changelog_topics = (1..=4).map(changelog).collect();
     let mut detail = |cluster: &mut Cluster| {
@@ -436,7 +433,7 @@ fn each_revocation_has_its_own_epoch_and_the_whole_rebalance_timeout() {
     let two = first.request();
     first.heartbeat(&mut cluster);
     assert_eq!((first.epoch, first.tasks().len()), (old + 1, 1));
-    let slow = StreamsGroupHeartbeatRequest { member_epoch: first.epoch, ..two };
+    let slow = two.with_member_epoch(first.epoch);
     wait(&slow, &mut cluster);
     assert_eq!(error(&send_heartbeat(&mut cluster, slow.clone())), ErrorCode::None);
     wait(&slow, &mut cluster);
@@ -448,17 +445,15 @@ fn a_topology_that_is_not_ready_is_described_and_its_subtopologies_have_no_order
     let mut cluster = cluster();
     let mut members = ["a", "b"].map(StreamsMember::new);
     for member in &mut members {
-        member.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing")];
+        member.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing").into()];
     }
     members[1].topology.subtopologies.reverse();
     assert_eq!(
         members.map(|mut member| error(&member.heartbeat(&mut cluster))),
         [ErrorCode::None; 2]
     );
-    let describe = StreamsGroupDescribeRequest {
-        group_ids: vec![to_str_bytes(GROUP)],
-        include_authorized_operations: false,
-    };
+    let describe =
+        StreamsGroupDescribeRequest::default().with_group_ids(vec![to_str_bytes(GROUP).into()]);
     let described = call!(cluster, StreamsGroupDescribe, 0, describe).groups[0].topology.clone();
     let subtopologies =
         described.and_then(|topology| topology.subtopologies).expect("its subtopologies");
@@ -495,10 +490,7 @@ fn members_of_other_group_types_are_rejected() {
     assert_eq!(join(&mut cluster, GROUP), ErrorCode::GroupIdNotFound);
     assert_eq!(error(&first.heartbeat(&mut cluster)), ErrorCode::None);
     assert_eq!(join(&mut cluster, "shared"), ErrorCode::None);
-    let streams = StreamsGroupHeartbeatRequest {
-        group_id: to_str_bytes("shared"),
-        ..StreamsMember::new("a").request()
-    };
+    let streams = StreamsMember::new("a").request().with_group_id(to_str_bytes("shared").into());
     assert_eq!(error(&send_heartbeat(&mut cluster, streams)), ErrorCode::GroupIdNotFound);
     let partition =
         m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(5);

@@ -14,7 +14,6 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::messages::to_str_bytes;
-use kafkarium_protocol::newer_versions::FETCH_IS_RENEW_ACK;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::sync::Arc;
 
@@ -118,7 +117,7 @@ impl TestShareMember {
             .with_topics(vec![topic]);
         if acks.iter().any(|(.., ack_type)| *ack_type == 4) {
             request.max_bytes = 0;
-            FETCH_IS_RENEW_ACK.set_tagged_value(&mut request.unknown_tagged_fields, 1);
+            request.is_renew_ack = true;
         } else {
             request = request
                 .with_max_wait_ms(wait_ms)
@@ -307,10 +306,7 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
         .with_topics(vec![topic]);
     let response = call!(world => 1, ShareAcknowledge, 2, last);
     assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0));
-    assert_eq!(
-        kafkarium_protocol::newer_versions::LOCK_TIMEOUT.get(&response.unknown_tagged_fields),
-        5_000
-    );
+    assert_eq!(response.acquisition_lock_timeout_ms, 5_000);
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(1, 1, 2)], "delivered in vain");
 }
 

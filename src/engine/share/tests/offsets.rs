@@ -6,7 +6,6 @@ use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
-use kafkarium_protocol::newer_versions::LAG;
 
 impl World {
     /// Start offset and lag of each partition of which there is a state.
@@ -21,7 +20,7 @@ impl World {
         let partitions = response.groups[0].topics.iter().flat_map(|topic| &topic.partitions);
         let of = |one: &m::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponsePartition| {
             assert_eq!(one.error_code, 0);
-            (one.partition_index, one.start_offset, LAG.get(&one.unknown_tagged_fields))
+            (one.partition_index, one.start_offset, one.lag)
         };
         partitions.map(of).collect()
     }

@@ -38,7 +38,7 @@ impl World {
             .with_group_id(m::GroupId(to_str_bytes(GROUP)))
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
-            .with_generation_id(-1)
+            .with_generation_id_or_member_epoch(-1)
             .with_topics(vec![topic]);
         let response = call!(self => coordinator, TxnOffsetCommit, version, commit);
         error(response.topics[0].partitions[0].error_code)

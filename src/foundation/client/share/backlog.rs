@@ -12,7 +12,6 @@ use kafka_protocol::messages::{
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::newer_versions::LAG;
 use kafkarium_protocol::requests::{
     GROUP_RESOURCE, LATEST_TIMESTAMP, OffsetQuery, describe_configs_request, list_offsets_request,
 };
@@ -96,7 +95,7 @@ impl ShareBacklog {
             let known = topic.partitions.iter().filter(|one| one.error_code == 0);
             for one in known.filter(|one| one.start_offset >= 0) {
                 let partition = TopicPartition::new(&topic.topic_name, one.partition_index);
-                let lag = Some(LAG.get(&one.unknown_tagged_fields)).filter(|lag| *lag >= 0);
+                let lag = Some(one.lag).filter(|lag| *lag >= 0);
                 self.positions
                     .insert(partition, GroupPosition { start_offset: one.start_offset, lag });
             }

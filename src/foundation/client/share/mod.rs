@@ -33,7 +33,6 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::newer_versions::{ACKNOWLEDGE_IS_RENEW_ACK, ACQUIRE_MODE};
 use kafkarium_protocol::requests::{GROUP_KEY, find_coordinator_request};
 use std::collections::{BTreeMap, BTreeSet};
 use turns::LeaderTurns;
@@ -53,7 +52,7 @@ const WAIT_ROUND_TRIPS: u32 = 2;
 /// The longest round trip that counts for that, in milliseconds.
 const ROUND_TRIP_MAX_MS: u32 = 2_000;
 /// The acquire mode in which `max_records` is exact, also within a batch (KIP-1206).
-const RECORD_LIMIT_MODE: i64 = 1;
+const RECORD_LIMIT_MODE: i8 = 1;
 /// The epoch that ends a session or a membership.
 const FINAL_EPOCH: i32 = -1;
 
@@ -712,9 +711,7 @@ impl ShareConsumer {
                     })
                     .collect(),
             );
-        if renewal::is_renewal(&acks) {
-            ACKNOWLEDGE_IS_RENEW_ACK.set_tagged_value(&mut request.unknown_tagged_fields, 1);
-        }
+        request.is_renew_ack = renewal::is_renewal(&acks);
 
         let pending = ShareConsumerRequestKind::Session {
             broker,
@@ -796,8 +793,8 @@ impl ShareConsumer {
             )
             .with_forgotten_topics_data(forgotten.collect());
         if self.renews_locks || self.turns.is_some() {
-            // An older broker ignores it, as every tagged field that it does not know.
-            ACQUIRE_MODE.set_tagged_value(&mut request.unknown_tagged_fields, RECORD_LIMIT_MODE);
+            // Version 1 leaves it out.
+            request.share_acquire_mode = RECORD_LIMIT_MODE;
         }
 
         let session = self.sessions.get_mut(&broker).expect("just seen");

@@ -508,7 +508,7 @@ impl TransactionalProducer {
             .with_group_id(GroupId(text(&offsets.group)))
             .with_producer_id(ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
-            .with_generation_id(offsets.generation)
+            .with_generation_id_or_member_epoch(offsets.generation)
             .with_member_id(text(&offsets.member_id))
             .with_group_instance_id(offsets.instance_id.as_deref().map(text))
             .with_topics(
