@@ -75,7 +75,7 @@ impl ChecksummedFile {
             file.write_all_at(&header, 0)?;
         }
         sums.by_block.resize(block_index(length), 0);
-        let file = FileBackend::new(file.as_file().try_clone()?).map_err(io::Error::other)?;
+        let file = FileBackend::new(file.as_file().try_clone()?);
         Ok(ChecksummedFile { file, path: path.to_owned(), sums_file, sums: Mutex::new(sums) })
     }
 }
@@ -280,11 +280,11 @@ fn block_checksum(block: &[u8]) -> u32 {
 }
 
 impl StorageBackend for ChecksummedFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.file.read(offset, out)?;
         if offset.is_multiple_of(BLOCK_BYTES as u64)
             && !lock_unpoisoned(&self.sums).matches(offset, out)
@@ -294,7 +294,7 @@ impl StorageBackend for ChecksummedFile {
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let mut sums = lock_unpoisoned(&self.sums);
         let before = sums.by_block.len();
         let blocks = block_index(len);
@@ -306,10 +306,10 @@ impl StorageBackend for ChecksummedFile {
                 .set_len(((blocks.div_ceil(SUMS_PER_PAGE) + COPIES) * BLOCK_BYTES) as u64)?;
         }
         drop(sums);
-        files::run_observed_change(&self.path, || self.file.set_len(len))
+        Ok(files::run_observed_change(&self.path, || Ok(self.file.set_len(len)?))?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut sums = lock_unpoisoned(&self.sums);
         sums.write_dirty_pages(&self.sums_file)?;
         if std::mem::take(&mut sums.is_unsynced) {
@@ -319,7 +319,7 @@ impl StorageBackend for ChecksummedFile {
         self.file.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut sums = lock_unpoisoned(&self.sums);
         if offset < BLOCK_BYTES as u64 && data.len() < BLOCK_BYTES {
             // This write makes earlier ones reachable.
@@ -329,10 +329,10 @@ impl StorageBackend for ChecksummedFile {
             sums.update_for_write(offset, data);
         }
         drop(sums);
-        files::run_observed_change(&self.path, || self.file.write(offset, data))
+        Ok(files::run_observed_change(&self.path, || Ok(self.file.write(offset, data)?))?)
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         lock_unpoisoned(&self.sums).write_dirty_pages(&self.sums_file)?;
         self.file.close()
     }

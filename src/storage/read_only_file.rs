@@ -45,11 +45,7 @@ impl ReadOnlyFile {
         let length = file.metadata()?.len();
         let changes =
             UnwrittenChanges { length, file_length: length, writes: vec![(0, header.to_vec())] };
-        Ok(ReadOnlyFile {
-            file: FileBackend::new(file).map_err(io::Error::other)?,
-            sums,
-            changes: Mutex::new(changes),
-        })
+        Ok(ReadOnlyFile { file: FileBackend::new(file), sums, changes: Mutex::new(changes) })
     }
 }
 
@@ -59,14 +55,14 @@ fn distance(from: u64, to: u64) -> usize {
 }
 
 impl StorageBackend for ReadOnlyFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(lock_unpoisoned(&self.changes).length)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let changes = lock_unpoisoned(&self.changes);
         if out.len() > distance(offset, changes.length) {
-            return Err(io::ErrorKind::UnexpectedEof.into());
+            return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
 
         let (stored, extended) =
@@ -86,7 +82,7 @@ impl StorageBackend for ReadOnlyFile {
         Ok(())
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let mut changes = lock_unpoisoned(&self.changes);
         changes.length = length;
         changes.file_length = changes.file_length.min(length);
@@ -97,16 +93,16 @@ impl StorageBackend for ReadOnlyFile {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         lock_unpoisoned(&self.changes).writes.push((offset, data.to_vec()));
         Ok(())
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.file.close()
     }
 

@@ -9,7 +9,7 @@ pub(crate) const ENGINE_LEVEL: &str = "Apache Kafka 4.3";
 /// The release of Kafka from which `kafka-protocol` is generated.
 pub(crate) const PROTOCOL_VERSION: &str = "4.4.0";
 const KAFKA_PROTOCOL: &str = "0.19.0";
-const REDB: &str = "4.6.0";
+const REDB: &str = "5.0.1";
 
 /// The text of `--version`, after the program's name.
 pub(crate) fn long_version() -> String {

@@ -22,7 +22,7 @@ use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
-use redb::{ReadTransaction, ReadableDatabase, TableDefinition, TableError};
+use redb::{ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 use std::sync::atomic::Ordering;
@@ -408,7 +408,8 @@ fn first_log_from(
     from: u64,
 ) -> Result<Option<(u64, Option<StoredLogMetadata>)>> {
     catch_redb_panic(|| {
-        let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
+        let logs = read.open_table(LOGS)?;
+        let found = logs.range(from..)?.next().transpose()?;
         Ok(found.map(|(id, row)| (id.value(), StoredLogMetadata::decode(row.value()))))
     })
 }

@@ -13,7 +13,7 @@ use crate::read_limit::ReadLimit;
 use crate::tail::{collect_within_max_bytes, visit_headers};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
-use redb::{Database, ReadableDatabase};
+use redb::{Database, ReadableDatabase, ReadableTable};
 use std::ops::{ControlFlow, Range};
 use std::sync::{Arc, Mutex};
 

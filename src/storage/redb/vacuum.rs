@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{files, lock_unpoisoned};
 use redb::{
-    Database, Key, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, TableError,
-    Value,
+    CompactionMode, Database, Key, ReadTransaction, ReadableDatabase, ReadableTable,
+    TableDefinition, TableError, Value,
 };
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ impl LogDatabase {
         let mut exclusive = self.lock_exclusive();
         let Some(database) = exclusive.as_mut().and_then(Arc::get_mut) else { return Ok(()) };
         catch_redb_panic(|| {
-            database.compact()?;
+            database.compact(CompactionMode::Balanced)?;
             commit_as_compact(database)
         })?;
         self.forget_unused_space();

@@ -60,7 +60,7 @@ fn version_lists_the_embedded_libraries() {
     let home = home();
     let ended = run(home.path(), &["--version"]);
     assert_eq!(ended.exit_status(), ExitStatus::Done);
-    for part in ["kafkarium 0.1.0", "kafka-protocol 0.19.0", "redb 4.6.0", "Apache Kafka 4"] {
+    for part in ["kafkarium 0.1.0", "kafka-protocol 0.19.0", "redb 5.0.1", "Apache Kafka 4"] {
         assert!(ended.stdout.contains(part), "{ended:?}");
     }
 }

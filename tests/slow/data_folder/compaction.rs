@@ -38,7 +38,10 @@ fn compaction_returns_space_and_keeps_every_record() {
 
 /// Compacts a database as `data compact` did up to ed85fe1: without its checksums.
 pub fn compact_without_checksums(database: &Path) {
-    redb::Database::open(database).expect("it opens").compact().expect("compacted");
+    redb::Database::open(database)
+        .expect("it opens")
+        .compact(redb::CompactionMode::Balanced)
+        .expect("compacted");
 }
 
 #[test]
