@@ -38,7 +38,7 @@ impl FileSizeLimit {
     /// Settings, certificates, key stores, passwords and tokens.
     pub const SETTINGS: FileSizeLimit =
         FileSizeLimit { kind: "a file of settings or credentials", size_mib: 16 };
-    /// The console's history of commands, or its list of finished lessons.
+    /// The console's list of finished lessons.
     pub const CONSOLE_STATE: FileSizeLimit =
         FileSizeLimit { kind: "a file of the console's state", size_mib: 16 };
 

@@ -63,8 +63,6 @@ pub struct ConsoleOptions {
     pub keep_background: bool,
     /// Explain glyphs and bars (the first three starts).
     pub legend: bool,
-    /// The file with the lines of earlier runs, the oldest first. `None`: they are not saved.
-    pub history_file: Option<PathBuf>,
     /// The file with the finished lessons. `None`: they are not saved.
     pub lessons_file: Option<PathBuf>,
     /// How `save` plays a lesson.
@@ -119,7 +117,6 @@ impl Default for ConsoleOptions {
             reduced_motion: std::env::var("REDUCE_MOTION").is_ok_and(|value| value == "1"),
             keep_background: false,
             legend: true,
-            history_file: None,
             lessons_file: None,
             replay: |_, _| Err("no simulator is here".to_owned()),
             record: None,
@@ -160,14 +157,9 @@ pub fn run_console(
     terminal::enter_raw_mode(options.mouse)?;
     let (theme, probe) = detect_theme(&options);
 
-    let history_file = options.history_file.clone();
     let result = ConsoleApp::new(theme, probe, options, &mut backend).and_then(|mut console| {
         let exit = console.run(&mut backend, &signals);
         let recorded = console.end_recording();
-        if let Some(file) = history_file {
-            // The program does not fail if it cannot save the history.
-            let _ = kafkarium_text::replace_file(file, console.driver.model.history.join("\n"));
-        }
         recorded.and(exit)
     });
 
@@ -372,8 +364,6 @@ impl ConsoleApp {
         }
 
         model.learn.scores = options.lessons_file.as_deref().map(scores::load).unwrap_or_default();
-        model.history =
-            options.history_file.as_deref().map(read_command_history).unwrap_or_default();
 
         let record = options.record.as_deref();
         let recording = record
@@ -673,11 +663,6 @@ impl ConsoleApp {
         self.driver.on_frame_drawn(self.started_at.elapsed());
         Ok(())
     }
-}
-
-fn read_command_history(file: &Path) -> Vec<String> {
-    let text = read_utf8_file(file, FileSizeLimit::CONSOLE_STATE).unwrap_or_default();
-    text.lines().filter(|line| !line.is_empty()).map(str::to_string).collect()
 }
 
 /// Puts a text on the clipboard, and returns the message about it.
