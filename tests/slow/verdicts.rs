@@ -178,6 +178,10 @@ fn an_election_does_not_change_a_lag() {
         after_each_wait(&story, |timeline, context| {
             assert!(!succeeds(timeline, "expect lag g < 50"), "{context}");
             if succeeds(timeline, "expect leaderless = 0") {
+                // Broker 2 may have been the coordinator too. No broker knows the offsets until its
+                // successor has loaded them, and the first lag after that has to be right.
+                let loaded = "wait committed g pay-0 = 10 --within 100ms";
+                assert!(succeeds(timeline, loaded), "{context}");
                 assert_value(timeline, "lag g", 50, context);
             }
         });
