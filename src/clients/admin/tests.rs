@@ -1,5 +1,6 @@
 //! Commands against a cluster with scripted responses: the requests, their targets, and the output.
 
+use super::groups::topic_lock::{MemberIdAndGeneration, TopicLockGroupMember, TopicLockStatus};
 use super::runner::NonBlockingAdminClient;
 use super::*;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
@@ -21,9 +22,12 @@ use kafka_protocol::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 use kafka_protocol::messages::{BrokerId, *};
+use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::{Client, ClientRequestError, ClientRequestResult};
 use kafkarium_command::parse_line;
+use kafkarium_protocol::consumer_protocol::encode_assignment;
 use serde_json::{Value, json};
+use std::cell::Cell;
 use std::collections::VecDeque;
 
 /// Returns responses, and keeps the requests.
@@ -595,17 +599,12 @@ fn a_member_repeats_its_commit_with_the_generation_after_a_rebalance() {
         });
         let mut script =
             ScriptedTransport { responses: responses.collect(), requests: Vec::new(), waits: 0 };
-        let generation = std::cell::Cell::new(0);
+        let generation = Cell::new(0);
         let membership = || {
             generation.set(generation.get() + 1);
-            groups::topic_lock::MemberIdAndGeneration {
-                member_id: "a".to_owned(),
-                generation: generation.get(),
-            }
+            MemberIdAndGeneration { member_id: "a".to_owned(), generation: generation.get() }
         };
-        let offsets =
-            [(kafkarium_client::metadata::TopicPartition::new("orders", 0), (0, String::new()))]
-                .into();
+        let offsets = [(TopicPartition::new("orders", 0), (0, String::new()))].into();
         let result = groups::offsets::commit_as_member("copy", &offsets, membership, &mut script);
         let generations = script.requests.iter().filter_map(|(_, request)| match request {
             Request::OffsetCommit(request) => Some(request.generation_id_or_member_epoch),
@@ -620,4 +619,49 @@ fn a_member_repeats_its_commit_with_the_generation_after_a_rebalance() {
         (false, vec![1]),
         "a removed member stops"
     );
+}
+
+/// Requests the lock on `orders`, and releases it. Each generation assigns the topic to this member
+/// or not. Returns the generation that held the lock, the final status, and the requests.
+fn request_topic_lock(assignments: &[bool]) -> (Option<i32>, TopicLockStatus, Vec<Request>) {
+    let coordinator = find_coordinator_response::Coordinator::default().with_node_id(BrokerId(1));
+    let found = FindCoordinatorResponse::default().with_coordinators(vec![coordinator]);
+    let mut responses = VecDeque::from([Response::FindCoordinator(found)]);
+    for (generation, is_assigned) in (1..).zip(assignments) {
+        let joined = JoinGroupResponse::default()
+            .with_member_id(str_bytes("member"))
+            .with_generation_id(generation);
+        let partitions = if *is_assigned { vec![("orders".to_owned(), 0)] } else { Vec::new() };
+        let synced = SyncGroupResponse::default().with_assignment(encode_assignment(&partitions));
+        responses.extend([
+            Response::JoinGroup(joined),
+            Response::SyncGroup(synced),
+            Response::LeaveGroup(LeaveGroupResponse::default()),
+        ]);
+    }
+    let mut script = ScriptedTransport { responses, requests: Vec::new(), waits: 0 };
+
+    let held_in = Cell::new(None);
+    let on_held = |membership: MemberIdAndGeneration| held_in.set(Some(membership.generation));
+    let status = TopicLockGroupMember::new("copy", &[TopicPartition::new("orders", 0)])
+        .run_membership(&mut script, on_held, |_| true)
+        .expect("the coordinator responds");
+    (held_in.get(), status, script.requests.into_iter().map(|(_, request)| request).collect())
+}
+
+#[test]
+fn a_topic_lock_is_taken_from_a_holder_that_died_during_a_rebalance() {
+    let (held_in, _, requests) = request_topic_lock(&[false, true]);
+    assert_eq!(held_in, Some(2));
+
+    // Only a new member is sure to start a rebalance.
+    let Request::JoinGroup(second_join) = &requests[4] else { panic!("{requests:?}") };
+    assert_eq!(second_join.member_id.as_str(), "");
+}
+
+#[test]
+fn a_topic_lock_is_refused_if_its_holder_joins_two_generations() {
+    let (held_in, status, requests) = request_topic_lock(&[false, false]);
+    assert_eq!((held_in, status), (None, TopicLockStatus::HeldByOthers));
+    assert!(matches!(requests.last(), Some(Request::LeaveGroup(_))), "{requests:?}");
 }

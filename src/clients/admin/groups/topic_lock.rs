@@ -117,6 +117,7 @@ impl TopicLockGroupMember {
         wait_for_release: impl Fn(Duration) -> bool,
     ) -> Result<TopicLockStatus, AdminError> {
         let to = find_coordinator(&self.group, transport)?;
+        let mut was_refused = false;
         loop {
             let members = match self.join(to, transport)? {
                 Ok(members) => members,
@@ -130,7 +131,15 @@ impl TopicLockGroupMember {
                 Ok(true) => on_held(self.membership.clone()),
                 Ok(false) => {
                     self.leave(to, transport);
-                    return Ok(TopicLockStatus::HeldByOthers);
+                    if self.is_held || was_refused {
+                        return Ok(TopicLockStatus::HeldByOthers);
+                    }
+
+                    // The holder may have joined this generation and died before this process
+                    // started. Only a living holder joins the next one too.
+                    was_refused = true;
+                    self.membership = MemberIdAndGeneration::default();
+                    continue;
                 }
                 Err(_) => continue,
             }
