@@ -197,6 +197,29 @@ fn a_new_replica_is_out_of_sync_unless_the_list_confirms_its_move() {
 }
 
 #[test]
+fn the_small_isr_of_a_new_partition_is_no_move_after_an_outage() {
+    for (down, expected, unexpected) in [
+        ([].into(), "reassigning", "under_replicated"),
+        ([1, 2, 3, 4].into(), "under_replicated", "reassigning"),
+    ] {
+        let mut cluster = cluster();
+        cluster.partitions = 0;
+        let mut harness = PollerHarness::new(cluster, 100);
+        harness.advance(3_000);
+        harness.cluster.down = down;
+        harness.advance(3_000);
+
+        // The partition is created before the console reaches a broker again.
+        harness.cluster.partitions = 1;
+        set_partition(&mut harness.cluster, 0, &[1, 2, 3], &[1, 2]);
+        harness.cluster.down.clear();
+        harness.poller.mark_all_polls_due();
+        let findings = findings_during(&mut harness, 500);
+        assert!(findings.contains(expected) && !findings.contains(unexpected), "{findings:?}");
+    }
+}
+
+#[test]
 fn a_replica_that_leaves_the_isr_is_reported_without_a_list() {
     let mut harness = observed_cluster();
     set_partition(&mut harness.cluster, 0, &[1, 2], &[1]);

@@ -50,7 +50,7 @@ enum Product {
 /// broker.
 pub(super) struct FakeCluster {
     brokers: i32,
-    partitions: i32,
+    pub(super) partitions: i32,
     pub(super) down: BTreeSet<i32>,
     /// How requests to those brokers fail.
     pub(super) failure: ClientRequestErrorKind,

@@ -108,6 +108,7 @@ impl ClusterPoller {
     ) {
         let before = Arc::clone(&self.remote.image);
         let is_first = self.remote.metadata_ms.is_none();
+        let returned = self.remote.returning_brokers.clone();
 
         self.bootstrap_error = None;
         self.remote.silent_brokers = self.unresponsive.keys().copied().collect();
@@ -116,7 +117,7 @@ impl ClusterPoller {
         if is_first {
             self.remote.expect_first_reassignments(now_ms);
         } else if !Arc::ptr_eq(&before, &self.remote.image) {
-            self.remote.assume_reassignments(now_ms, &before);
+            self.remote.assume_reassignments(now_ms, &before, &returned);
         }
         if is_full {
             self.remote.confirm_ended_reassignments(now_ms);

@@ -13,7 +13,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::AttachedClusterDataKind;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long the first view waits for the first list, in milliseconds.
 const FIRST_LIST_TIMEOUT_MS: u64 = 2_000;
@@ -77,16 +77,18 @@ impl PolledClusterState {
         &self,
         before: Option<&PartitionState>,
         after: &PartitionState,
+        returned: &BTreeSet<BrokerId>,
     ) -> Option<Vec<BrokerId>> {
         if before.is_some_and(|before| before.replicas == after.replicas) {
             return None;
         }
 
+        let was_silent = |id: &BrokerId| self.silent_brokers.contains(id) || returned.contains(id);
         let is_added = |broker: &BrokerId| match before {
             // A new target can keep a replica that the former one was adding.
             Some(before) => !before.replicas.contains(broker) || before.adding.contains(broker),
-            // With a silent broker, an outage explains the small ISR of a new partition.
-            None if after.replicas.iter().any(|id| self.silent_brokers.contains(id)) => false,
+            // An outage explains the small ISR of a new partition, also one that is just over.
+            None if after.replicas.iter().any(was_silent) => false,
             None => self.may_be_new_replica(after, *broker),
         };
         Some(after.replicas.iter().copied().filter(is_added).collect())
@@ -107,12 +109,17 @@ impl PolledClusterState {
     }
 
     /// Counts the replicas that the metadata has gained since `before` as being added, until the
-    /// next list.
-    pub(crate) fn assume_reassignments(&mut self, now_ms: u64, before: &MetadataImage) {
+    /// next list. `returned` has the brokers that have answered again since then.
+    pub(crate) fn assume_reassignments(
+        &mut self,
+        now_ms: u64,
+        before: &MetadataImage,
+        returned: &BTreeSet<BrokerId>,
+    ) {
         let mut started = Vec::new();
         for id in MetadataImage::diff(before, &self.image).partitions {
             let Some(state) = self.image.partition(id) else { continue };
-            let Some(mut added) = self.added_replicas(before.partition(id), state) else {
+            let Some(mut added) = self.added_replicas(before.partition(id), state, returned) else {
                 continue;
             };
 
