@@ -8,10 +8,11 @@
 use super::results::{DrainProgress, Moves};
 use super::{ReassignmentStateMachine, StartedReassignment, fetch_placement, start_plan};
 use crate::{AdminError, Transport, partitions};
-use kafkarium_command::ReassignOptions;
 use kafkarium_command::placement::{
     ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
+    same_brokers,
 };
+use kafkarium_command::{PartitionArg, ReassignOptions};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -38,21 +39,13 @@ impl BrokerDrain<'_> {
     ) -> Result<StartedReassignment<'static>, AdminError> {
         if plan.batch_size < plan.moves.len() {
             // All leaders move at once; the replicas then move in batches.
-            let goal = ReassignmentGoal::Drain { brokers: self.brokers, only_leaders: true };
-            let leaders = layout.plan(&goal, &ReassignOptions::default())?.moves;
-            let moves: Vec<_> = leaders
-                .iter()
-                .map(|one| (&one.current.partition, Some(one.to.as_slice())))
-                .collect();
-            if !moves.is_empty() {
-                partitions::alter_reassignments(&moves, transport)?;
-            }
+            self.reorder_replicas(layout, |_| true, transport)?;
             self.move_leaders_away(layout, transport);
         }
 
         let mut reassigner = start_plan(&plan, transport)?;
         self.move_leaders_away(layout, transport);
-        let (now, copies) = self.wait_until_drained(transport)?;
+        let (now, copies) = self.wait_until_drained(&plan, transport)?;
 
         let is_touched = |held: &&CurrentPartitionPlacement| {
             self.has_drained(&held.replicas) || self.has_drained(&held.removing)
@@ -94,6 +87,52 @@ impl BrokerDrain<'_> {
         layout.partitions.iter().filter(|held| self.has_drained(held.leader.as_slice()))
     }
 
+    /// Makes other brokers the preferred leaders of the selected partitions, without copying any
+    /// replica. Returns the partitions whose order has changed.
+    fn reorder_replicas(
+        &self,
+        layout: &ClusterReplicaPlacement,
+        is_selected: impl Fn(&CurrentPartitionPlacement) -> bool,
+        transport: &mut dyn Transport,
+    ) -> Result<Vec<PartitionArg>, AdminError> {
+        let goal = ReassignmentGoal::Drain { brokers: self.brokers, only_leaders: true };
+        let mut planned = layout.plan(&goal, &ReassignOptions::default())?.moves;
+        planned.retain(|one| is_selected(&one.current));
+
+        let moves: Vec<_> =
+            planned.iter().map(|one| (&one.current.partition, Some(one.to.as_slice()))).collect();
+        if !moves.is_empty() {
+            partitions::alter_reassignments(&moves, transport)?;
+        }
+        Ok(planned.into_iter().map(|one| one.current.partition).collect())
+    }
+
+    /// Elects other leaders where the planned ones have left the ISR. A broker that has just failed
+    /// looks in sync until it is fenced, so a plan can choose it.
+    fn replace_failed_successors(
+        &self,
+        now: &ClusterReplicaPlacement,
+        plan: &ReassignmentPlan,
+        transport: &mut dyn Transport,
+    ) {
+        // Old metadata of a partition that changes its brokers would bring the former ones back.
+        let relocated =
+            plan.moves.iter().filter(|one| !same_brokers(&one.to, &one.current.replicas));
+        let relocated = BTreeSet::from_iter(relocated.map(|one| &one.current.partition));
+        let lacks_successor = |held: &CurrentPartitionPlacement| {
+            self.has_drained(held.leader.as_slice())
+                && held.replicas.first().is_some_and(|first| !held.in_sync.contains(first))
+                && !relocated.contains(&held.partition)
+        };
+
+        // If this fails, the reply names the leaders that are left.
+        if now.partitions.iter().any(lacks_successor)
+            && let Ok(reordered) = self.reorder_replicas(now, lacks_successor, transport)
+        {
+            partitions::try_elect_preferred(&reordered, transport);
+        }
+    }
+
     /// Elects the preferred leaders of their partitions, which are other brokers now.
     fn move_leaders_away(&self, layout: &ClusterReplicaPlacement, transport: &mut dyn Transport) {
         let led = self.led_partitions(layout).map(|held| held.partition.clone());
@@ -104,6 +143,7 @@ impl BrokerDrain<'_> {
     /// until their replicas are copied. Returns the placement, and the number of unfinished copies.
     fn wait_until_drained(
         &self,
+        plan: &ReassignmentPlan,
         transport: &mut dyn Transport,
     ) -> Result<(ClusterReplicaPlacement, usize), AdminError> {
         loop {
@@ -111,6 +151,8 @@ impl BrokerDrain<'_> {
             let running = partitions::fetch_running_moves(transport)?;
             let leaving = running.values().filter(|running| self.has_drained(&running.removing));
             let copies = if self.only_leaders { 0 } else { leaving.count() };
+
+            self.replace_failed_successors(&now, plan, transport);
 
             let leads = self.led_partitions(&now).count();
             let is_settled = leads == 0 && (copies == 0 || !self.waits);

@@ -361,3 +361,17 @@ fn consume_leaves_a_suspended_leader_or_coordinator_in_time() {
         }
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_drain_chooses_again_if_a_planned_leader_has_failed() {
+    let start = new_cluster();
+    for broker in [1, 3, 4].map(BrokerId) {
+        for quarters in 0..2 {
+            let fault = Fault::Outage(Outage::Suspend(broker), quarters);
+            let (reply, _) = run_with_fault(&start, "drain 2 --leaders", fault);
+            let Reply::Done { text, .. } = reply else { panic!("{fault:?}: {reply:?}") };
+            assert!(text.starts_with("Broker 2 leads no partition."), "{fault:?}: {text}");
+        }
+    }
+}
