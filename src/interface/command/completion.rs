@@ -7,7 +7,7 @@
 //! Not here: the names in the cluster, which the host provides ([`CommandCompletionSource`]).
 
 use super::access::resource_type_name;
-use super::help::COMMAND_TREE;
+use super::help::{COMMAND_TREE, argument_placeholder};
 use super::predicate::{COMPARISONS, GroupMetric, SUBJECTS};
 use super::quoting::{UnfinishedLine, quote_word};
 use super::values::{CLIENTS_KEYWORD, MutantArg};
@@ -231,13 +231,6 @@ fn complete_last_argument(
             (name, values)
         }
         None => (String::new(), Vec::new()),
-    }
-}
-
-fn argument_placeholder(argument: &clap::Arg) -> String {
-    match argument.get_value_names() {
-        Some([name, ..]) => name.to_string(),
-        _ => argument.get_id().as_str().to_uppercase(),
     }
 }
 

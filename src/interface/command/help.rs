@@ -192,7 +192,7 @@ fn format_usage(name: &str, verb: &clap::Command) -> String {
     usage
 }
 
-fn argument_placeholder(argument: &clap::Arg) -> String {
+pub(super) fn argument_placeholder(argument: &clap::Arg) -> String {
     match argument.get_value_names() {
         Some([name, ..]) => name.to_string(),
         _ => argument.get_id().as_str().to_uppercase(),
