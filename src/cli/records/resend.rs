@@ -290,8 +290,8 @@ impl DeadLetterResendArgs {
                 }
                 // An earlier process may still have a transaction open.
                 let mut transport = self.cluster.open_transport()?;
-                topic_copy::fence_producers(
-                    &[&options.transactional_id],
+                topic_copy::fence_producer(
+                    &options.transactional_id,
                     TRANSACTION_TIMEOUT_MS,
                     &mut transport,
                 )

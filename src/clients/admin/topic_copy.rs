@@ -12,7 +12,7 @@ use super::permissions::is_authorization_error;
 use super::topics;
 use super::{
     AdminError, TIMEOUT_MS, Transport, check_error, check_read_error, fetch_metadata,
-    from_wire_broker_id, retry_or_explain, send_request, str_bytes, with_retries,
+    from_wire_broker_id, retry_or_explain, send_request, str_bytes,
 };
 use crate::leader_offsets::{LeaderOffsetQueries, ListOffsetsError};
 use kafka_protocol::messages as m;
@@ -521,47 +521,31 @@ fn validate_topic_creation(
     }
 }
 
-/// Fences the producers with these transactional ids and aborts their transactions, so that
-/// committed offsets are final. Returns the first id that we may use.
+/// Fences the producer with this transactional id and aborts its transaction, so that committed
+/// offsets are final.
 ///
 /// # Errors
-/// Why that is not certain, or that we may use none.
-pub fn fence_producers<'a>(
-    names: &[&'a str],
-    timeout_ms: i32,
-    transport: &mut dyn Transport,
-) -> Result<&'a str, String> {
-    let mut usable = None;
-    let mut denied = None;
-    for name in names {
-        match with_retries(transport, |transport| fence_producer(name, timeout_ms, transport)) {
-            Ok(ErrorCode::None) => _ = usable.get_or_insert(*name),
-            Ok(error) => {
-                _ = denied.get_or_insert_with(|| {
-                    AdminError::from_code(name, error, None).into_message(transport)
-                })
-            }
-            Err(failure) => return Err(failure.into_message(transport)),
-        }
-    }
-    usable.ok_or_else(|| denied.unwrap_or_default())
-}
-
-/// Raises the epoch of a transactional id, which fences its producer. A missing right to the id is
-/// returned as its error code, and success as `ErrorCode::None`.
-fn fence_producer(
+/// Why that is not certain.
+pub fn fence_producer(
     transactional_id: &str,
     timeout_ms: i32,
     transport: &mut dyn Transport,
-) -> Result<ErrorCode, AdminError> {
+) -> Result<(), String> {
+    retry_or_explain(transport, |transport| {
+        bump_producer_epoch(transactional_id, timeout_ms, transport)
+    })
+}
+
+/// One attempt to raise the epoch of a transactional id.
+fn bump_producer_epoch(
+    transactional_id: &str,
+    timeout_ms: i32,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
     let request = find_coordinator_request(TRANSACTION_KEY, transactional_id);
     let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("the broker has named no coordinator"))?;
-    let denied = ErrorCode::TransactionalIdAuthorizationFailed;
-    if found.error_code == denied.code() {
-        return Ok(denied);
-    }
     check_error(transactional_id, found.error_code, found.error_message.as_ref())?;
 
     let request = InitProducerIdRequest::default()
@@ -579,8 +563,7 @@ fn fence_producer(
         ErrorCode::ConcurrentTransactions => Err(AdminError::new_retriable(format!(
             "{transactional_id}: its open transaction is being aborted"
         ))),
-        ErrorCode::TransactionalIdAuthorizationFailed => Ok(denied),
-        _ => check_error(transactional_id, response.error_code, None).map(|()| ErrorCode::None),
+        _ => check_error(transactional_id, response.error_code, None),
     }
 }
 

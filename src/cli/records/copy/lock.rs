@@ -8,7 +8,7 @@
 
 use super::plan::CrossClusterCopyPlan;
 use crate::cli::common::output;
-use crate::cli::exit::CliError;
+use crate::cli::exit::{CliError, CliResult};
 use crate::cli::remote::connection::ConnectionArgs;
 use kafkarium_admin::groups::offsets::{self, OffsetsAndMetadata};
 use kafkarium_admin::topic_copy;
@@ -21,72 +21,46 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// After this time a message explains what the command waits for.
 const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
-/// The exclusive lock of a copy: a lock on the target's partitions, and the fenced transactional
-/// id.
-pub(crate) struct TopicCopyLock {
-    /// The lock on the target's partitions.
-    pub topic_lock: GroupBackedTopicLock,
-    /// The transactional id that is written with.
-    pub transactional_id: String,
+/// Locks the target's partitions, and aborts the open transaction of an earlier copy.
+///
+/// # Errors
+/// If another copy holds some of them.
+pub(crate) fn acquire(
+    plan: &CrossClusterCopyPlan,
+    to: &ConnectionArgs,
+) -> Result<GroupBackedTopicLock, CliError> {
+    let config = to.connection_config()?;
+
+    match GroupBackedTopicLock::acquire(config, &plan.group_id, &plan.target_partitions()) {
+        Ok(lock) => fence_previous_copy(plan, to).map(|()| lock),
+        Err(TopicLockAcquireError::HeldByOthers) => {
+            let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
+            Err(CliError::failed(format!(
+                "another process runs the same copy on {}: run this command again after it has \
+                 ended",
+                topics.join(", ")
+            )))
+        }
+        Err(TopicLockAcquireError::Other(reason)) => Err(CliError::failed(reason)),
+    }
 }
 
-impl TopicCopyLock {
-    /// Locks the target's partitions, and aborts the open transaction of an earlier copy.
-    ///
-    /// # Errors
-    /// If another copy holds some of them.
-    pub(crate) fn acquire(
-        plan: &CrossClusterCopyPlan,
-        to: &ConnectionArgs,
-    ) -> Result<TopicCopyLock, CliError> {
-        let config = to.connection_config()?;
+/// Acquires the lock again for the next attempt.
+///
+/// # Errors
+/// If another copy has taken over meanwhile.
+pub(crate) fn renew(
+    lock: GroupBackedTopicLock,
+    plan: &CrossClusterCopyPlan,
+    to: &ConnectionArgs,
+) -> Result<GroupBackedTopicLock, CliError> {
+    if lock.is_held() { fence_previous_copy(plan, to).map(|()| lock) } else { acquire(plan, to) }
+}
 
-        match GroupBackedTopicLock::acquire(config, &plan.group_id, &plan.target_partitions()) {
-            Ok(topic_lock) => TopicCopyLock::fence_previous_copy(topic_lock, plan, to),
-            Err(TopicLockAcquireError::HeldByOthers) => {
-                let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
-                Err(CliError::failed(format!(
-                    "another process runs the same copy on {}: run this command again after it \
-                     has ended",
-                    topics.join(", ")
-                )))
-            }
-            Err(TopicLockAcquireError::Other(reason)) => Err(CliError::failed(reason)),
-        }
-    }
-
-    fn fence_previous_copy(
-        topic_lock: GroupBackedTopicLock,
-        plan: &CrossClusterCopyPlan,
-        to: &ConnectionArgs,
-    ) -> Result<TopicCopyLock, CliError> {
-        // Earlier versions wrote all copies under the group's name, and it may be the only one that
-        // we may use.
-        let names = [plan.transactional_id.as_str(), plan.group_id.as_str()];
-        let transactional_id = topic_copy::fence_producers(
-            &names,
-            TRANSACTION_TIMEOUT_MS,
-            &mut to.open_retrying_transport()?,
-        )
-        .map_err(CliError::failed)?;
-        Ok(TopicCopyLock { topic_lock, transactional_id: transactional_id.to_owned() })
-    }
-
-    /// Acquires the lock again for the next attempt.
-    ///
-    /// # Errors
-    /// If another copy has taken over meanwhile.
-    pub(crate) fn renew(
-        self,
-        plan: &CrossClusterCopyPlan,
-        to: &ConnectionArgs,
-    ) -> Result<TopicCopyLock, CliError> {
-        if self.topic_lock.is_held() {
-            TopicCopyLock::fence_previous_copy(self.topic_lock, plan, to)
-        } else {
-            TopicCopyLock::acquire(plan, to)
-        }
-    }
+fn fence_previous_copy(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> CliResult {
+    let mut transport = to.open_retrying_transport()?;
+    topic_copy::fence_producer(&plan.transactional_id, TRANSACTION_TIMEOUT_MS, &mut transport)
+        .map_err(CliError::failed)
 }
 
 /// The stored progress of each partition. Waits for the end of a transaction that another copy has

@@ -32,10 +32,11 @@ use kafkarium_command::positions::NumericTime;
 use kafkarium_command::record_filter::{self, RecordFilter};
 use kafkarium_command::time::LocalTimeZone;
 use kafkarium_command::values::ConsumeStartPosition;
+use kafkarium_net::topic_lock::GroupBackedTopicLock;
 use kafkarium_net::wall_ms;
 use kafkarium_tasks::transfer::CopyOrResendOutcome;
 use kafkarium_tasks::transfer::copy::{self, TopicCopyOptions};
-use lock::{TopicCopyLock, fetch_stored_progress};
+use lock::fetch_stored_progress;
 use patterns::{TopicRenameRule, WildcardNamePattern};
 use plan::CrossClusterCopyPlan;
 use progress::CopyProgressPrinter;
@@ -193,8 +194,7 @@ impl CopyArgs {
         let plan = CrossClusterCopyPlan::build(self, &clusters.from, &clusters.to)?;
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
 
-        let lock =
-            (!self.dry_run).then(|| TopicCopyLock::acquire(&plan, &clusters.to)).transpose()?;
+        let lock = (!self.dry_run).then(|| lock::acquire(&plan, &clusters.to)).transpose()?;
         let stored = fetch_stored_progress(&plan, &clusters.to)?;
         let progress = plan.resolve_checkpoints(&stored);
         if !self.append {
@@ -331,7 +331,7 @@ impl CopyArgs {
         filter: &RecordFilter,
         groups: &OffsetsByGroup,
         clusters: &SourceAndTargetClusters,
-        lock: TopicCopyLock,
+        lock: GroupBackedTopicLock,
     ) -> Result<(BTreeMap<TopicPartition, PartitionCopySpec>, CopyOrResendOutcome), CliError> {
         let sync = (self.follow && !self.groups.is_empty()).then(GroupOffsetSync::default);
         std::thread::scope(|scope| {
@@ -353,14 +353,14 @@ impl CopyArgs {
         &self,
         (plan, filter, groups): (&CrossClusterCopyPlan, &RecordFilter, &OffsetsByGroup),
         clusters: &SourceAndTargetClusters,
-        mut lock: TopicCopyLock,
+        mut lock: GroupBackedTopicLock,
         sync: Option<&GroupOffsetSync>,
     ) -> Result<(BTreeMap<TopicPartition, PartitionCopySpec>, CopyOrResendOutcome), CliError> {
-        let mut options = TopicCopyOptions {
+        let options = TopicCopyOptions {
             from: clusters.from.connection_config()?,
             to: clusters.to.connection_config()?,
             group: plan.group_id.clone(),
-            transactional_id: String::new(),
+            transactional_id: plan.transactional_id.clone(),
             filter: filter.clone(),
         };
 
@@ -375,7 +375,6 @@ impl CopyArgs {
         let mut progress = CopyProgressPrinter::new();
 
         loop {
-            options.transactional_id.clone_from(&lock.transactional_id);
             let mut copier = TopicCopier::new(self.build_partition_tasks(plan, groups, clusters)?);
             let before = sum_next_offsets(&copier);
             let mut on_progress = |copier: &TopicCopier| {
@@ -387,7 +386,7 @@ impl CopyArgs {
             let end = runtime.block_on(copy::run_copy(
                 &options,
                 &mut copier,
-                &lock.topic_lock,
+                &lock,
                 &shutdown,
                 &mut on_progress,
             ));
@@ -407,10 +406,10 @@ impl CopyArgs {
                         plan, clusters, reason,
                     )));
                 }
-                CopyOrResendOutcome::Replaced if lock.topic_lock.is_held() => {
+                CopyOrResendOutcome::Replaced if lock.is_held() => {
                     return Err(error_with_resume_hint(&format!(
                         "another producer has the transactional id {}",
-                        lock.transactional_id
+                        plan.transactional_id
                     )));
                 }
                 CopyOrResendOutcome::Aborted(reason) => {
@@ -426,7 +425,7 @@ impl CopyArgs {
                 CopyOrResendOutcome::Replaced => {}
             }
             // After a long suspension the lock has to be acquired again.
-            lock = lock.renew(plan, &clusters.to)?;
+            lock = lock::renew(lock, plan, &clusters.to)?;
         }
     }
 
@@ -543,7 +542,7 @@ fn create_missing_topics(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Cl
 fn store_start_offsets(
     plan: &CrossClusterCopyPlan,
     progress: &BTreeMap<TopicPartition, (CopyCheckpoint, bool)>,
-    lock: &TopicCopyLock,
+    lock: &GroupBackedTopicLock,
     to: &ConnectionArgs,
 ) -> CliResult {
     let fresh = plan.partition_pairs().filter(|(from, ..)| !progress[*from].1);
@@ -555,7 +554,7 @@ fn store_start_offsets(
     offsets::commit_as_member(
         &plan.group_id,
         &stored,
-        || lock.topic_lock.member_generation(),
+        || lock.member_generation(),
         &mut to.open_retrying_transport()?,
     )
     .map_err(CliError::failed)
