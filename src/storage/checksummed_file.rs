@@ -155,13 +155,11 @@ impl BlockChecksums {
             sums.copy_number = number;
             sums.first_block = newest.to_vec();
         }
-        for page in bytes.chunks_exact(BLOCK_BYTES).skip(COPIES) {
+        for page in bytes.as_chunks::<BLOCK_BYTES>().0.iter().skip(COPIES) {
             let (values, own) = page.split_at(SUMS_PER_PAGE * 4);
             let is_intact = crc32c::crc32c(values).to_le_bytes() == own;
-            let value = |bytes: &[u8]| u32::from_le_bytes(bytes.try_into().expect("four bytes"));
-            sums.by_block.extend(
-                values.chunks_exact(4).map(|bytes| if is_intact { value(bytes) } else { 0 }),
-            );
+            let value = |bytes: &[u8; 4]| if is_intact { u32::from_le_bytes(*bytes) } else { 0 };
+            sums.by_block.extend(values.as_chunks().0.iter().map(value));
         }
         let is_stale = ChecksumState::of(database)? == ChecksumState::Stale;
         let header = if is_stale { sums.first_block.clone() } else { Vec::new() };
@@ -172,8 +170,9 @@ impl BlockChecksums {
     /// known.
     pub(crate) fn matches(&self, offset: u64, blocks: &[u8]) -> bool {
         let known = self.by_block.get(block_index(offset)..).unwrap_or_default();
+        let (blocks, _) = blocks.as_chunks::<BLOCK_BYTES>();
         blocks
-            .chunks_exact(BLOCK_BYTES)
+            .iter()
             .zip(known)
             .all(|(block, known)| *known == 0 || block_checksum(block) == *known)
     }

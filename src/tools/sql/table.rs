@@ -215,8 +215,7 @@ impl SqlTopicTableCursor {
         let mut key = None;
         let signs: Vec<char> = codes.split(' ').next().unwrap_or_default().chars().collect();
 
-        for (index, code) in signs.chunks_exact(2).enumerate() {
-            let code = [code[0], code[1]];
+        for (index, &code) in signs.as_chunks::<2>().0.iter().enumerate() {
             if code == BY_KEY {
                 key = Some(values.get::<Value>(index)?);
             } else if code[1] == IN_LIST {

@@ -375,7 +375,7 @@ impl FormContent for TopicForm {
 
         let mut commands = Vec::new();
         if self.grown_partition_count(form).is_some() {
-            let topic = topic_pattern(&[name.to_string()]);
+            let topic = topic_pattern(std::slice::from_ref(name));
             commands.push(format!(
                 "kafka-topics.sh --bootstrap-server {server} --alter --topic {topic} --partitions \
                  {partitions}"
