@@ -29,6 +29,16 @@ jobs:
         with:
           go-version-file: tests/clients/go/go.mod
           cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
@@ -55,6 +65,16 @@ jobs:
         with:
           go-version-file: tests/clients/go/go.mod
           cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: Swatinem/rust-cache@v2
       - run: .ci/full
 

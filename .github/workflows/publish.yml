@@ -45,7 +45,10 @@ jobs:
           for line in "version = \"${GITHUB_REF_NAME#v}\"" "repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\""; do
             grep -qxF "$line" Cargo.toml || { echo "Cargo.toml lacks the line: $line" >&2; exit 1; }
           done
-      - run: apt-get update && apt-get install --yes --no-install-recommends npm python3
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+      - run: apt-get update && apt-get install --yes --no-install-recommends python3
       - run: scripts/release
       - uses: actions/upload-artifact@v6
         with:

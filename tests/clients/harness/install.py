@@ -96,7 +96,7 @@ class Installer:
         jars = self.jars(profile, version)
         sources = sorted((self.sources / "java").glob("*.java"))
         sources += sorted((self.sources / "java" / (folder or profile)).glob("*.java"))
-        compiler = ["javac", "--release", "17", "-Xlint:all", "-cp", f"{jars}/*"]
+        compiler = ["javac", "--release", "25", "-Xlint:all", "-cp", f"{jars}/*"]
         make = lambda target: self.command([*compiler, "-d", target, *sources])
         name = f"classes-{folder or profile}"
         classes = self.part(f"{name}-{version}" if version else name, sources, make)

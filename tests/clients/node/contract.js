@@ -23,12 +23,6 @@ const FIRE_SECONDS = Number(process.env.FIRE_SECONDS);
 const RECORDS = Number(process.env.RECORDS);
 let failed = false;
 
-// @platformatic/kafka is for Node 22; this is what it misses in the Node 20 of distributions.
-Promise.withResolvers ??= function withResolvers() {
-  const made = {};
-  made.promise = new this((resolve, reject) => Object.assign(made, { resolve, reject }));
-  return made;
-};
 // NODE_PATH is for `require` alone, and the package is a module.
 const importPlatformatic = () => import(pathToFileURL(path.join(process.env.NODE_PATH, '@platformatic/kafka/dist/index.js')));
 

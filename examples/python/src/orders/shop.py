@@ -37,7 +37,7 @@ class Handler(BaseHTTPRequestHandler):
         try:
             order = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
             item, quantity = str(order["item"]), int(order["quantity"])
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             quantity = 0
         if not order_id or quantity < 1:
             self._answer(HTTPStatus.BAD_REQUEST, {"error": '/orders/ID takes {"item": "coffee", "quantity": 2}'})

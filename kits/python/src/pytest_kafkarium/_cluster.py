@@ -292,7 +292,7 @@ class Cluster:
         """Tell where it is, as a failed test shows it."""
         return f"<Cluster at {self.bootstrap}>"
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Cluster:
         """Give the cluster to the block."""
         return self
 
