@@ -44,6 +44,10 @@ const RECOVERY: [&str; 4] = [
     "wait under-replicated = 0 --within 60s",
 ];
 
+/// The count of `status` and `expect`. Unlike that of the metadata, it has the partitions whose ISR
+/// still lists a broker that is down.
+const UNDER_REPLICATED_OR_DOWN: &str = "under-replicated or down";
+
 /// A situation: what brings it about, and what is so then.
 type Scenario = (&'static str, &'static [&'static str], &'static [&'static str]);
 
@@ -223,6 +227,13 @@ impl ClusterUnderTest {
         reported.insert("coordinator".to_owned(), presence(members != "not known"));
         let lag = reported.remove("lag billing").expect("it was asked");
         reported.extend((lag != "not known").then(|| ("lag".to_owned(), lag)));
+
+        // While ISRs are outdated, a remote client has the metadata's count as a lower bound.
+        let count = reported.remove("under-replicated").expect("it was asked");
+        match count.strip_prefix("at least ").and_then(|rest| rest.split_once(':')) {
+            Some((bound, _)) => reported.insert("under-replicated".to_owned(), bound.to_owned()),
+            None => reported.insert(UNDER_REPLICATED_OR_DOWN.to_owned(), count),
+        };
         reported
     }
 
@@ -241,12 +252,12 @@ impl ClusterUnderTest {
             reported.insert("leaderless".to_owned(), partitions["leaderless"].to_string());
 
             // Without a controller, `status` also counts the dead replicas that the ISRs still
-            // list. The other interfaces report the metadata, whose count it then has in a second
-            // field.
+            // list. The count of the metadata is then in a second field.
             let counted = &partitions["under_replicated"];
             let in_metadata = partitions.get("under_replicated_in_metadata").unwrap_or(counted);
             assert!(counted.as_u64() >= in_metadata.as_u64(), "{partitions:?}");
             reported.insert("under-replicated".to_owned(), in_metadata.to_string());
+            reported.insert(UNDER_REPLICATED_OR_DOWN.to_owned(), counted.to_string());
         }
         reported
     }

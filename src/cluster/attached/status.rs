@@ -28,15 +28,10 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> ClusterStatus {
     let controller = observer.active_controller();
 
     // A broker that has not answered yet is not silent: another has named it.
-    let silent = view.brokers.iter().filter(|card| card.state.is_dead());
-    let silent: Vec<_> = silent.map(|card| card.id).collect();
-    let is_reachable =
-        connection.last_response_age_ms.is_some() && silent.len() < view.brokers.len();
+    let is_reachable = connection.last_response_age_ms.is_some()
+        && view.brokers.iter().any(|card| !card.state.is_dead());
 
-    // A controller would fence a broker that is down. If it does not, only this client may be cut
-    // off from it.
-    let mut down = if controller.is_none() { silent } else { Vec::new() };
-    down.retain(|id| !view.health.is_only_silent(*id));
+    let down = observer.down_brokers_without_controller();
     let counts = StatusPartitionCounts::count(observer, observer.metadata_image(), &down);
 
     let mut not_seen = Vec::new();

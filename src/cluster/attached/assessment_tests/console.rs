@@ -7,6 +7,7 @@ use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker,
 };
+use kafkarium_command::predicate::{ClusterPredicate, PredicateResult};
 use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_sim::assessment::AssessedConsole;
@@ -136,6 +137,12 @@ impl AttachedConsole {
                 incarnation,
             });
         }
+    }
+
+    /// Evaluates a condition on what the console has polled so far.
+    pub(crate) fn evaluate(&self, condition: &str) -> PredicateResult {
+        let predicate: ClusterPredicate = condition.parse().expect("a condition");
+        predicate.evaluate_on(&self.state.observer)
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) struct ConsoleAnswer {
 
 pub(super) struct ObservedSimulation {
     pub(super) timeline: SimTimeline,
-    console: AttachedConsole,
+    pub(super) console: AttachedConsole,
     /// Whether the consoles show the Groups screen.
     shows_groups: bool,
 }

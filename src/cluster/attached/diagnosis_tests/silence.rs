@@ -76,6 +76,22 @@ fn without_a_controller_the_metadata_keeps_no_leader_alive() {
 
 #[test]
 #[ignore = "slow"]
+fn isrs_that_no_controller_updates_do_not_prove_that_all_replicas_are_in_sync() {
+    let uncertain = "at least 0: no controller can remove a dead broker from the ISRs";
+    for (fault, holds, count) in
+        [("kill 2 3", false, uncertain), ("link cut 2 clients", true, "0"), ("kill 2", false, "3")]
+    {
+        let mut simulation = healthy_cluster();
+        view_after(&mut simulation, fault);
+
+        let result = simulation.console.evaluate("under-replicated = 0");
+        assert_eq!(result.observed, format!("under-replicated is {count}"), "{fault}");
+        assert_eq!(result.holds, holds, "{fault}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn a_console_is_connecting_until_its_requests_have_results() {
     for (fault, last) in [("", "HEALTHY"), ("kill 2", "BROKER 2 DOWN"), ("kill 1 2 3", "NO ANSWER")]
     {

@@ -49,6 +49,18 @@ impl Observer {
         self.partitions.by_name(&named.topic, named.partition).map(|partition| partition.id)
     }
 
+    /// The brokers of an attached cluster that count as down although ISRs may list them. It is
+    /// empty while there is a controller, which would fence a broker that is down. If it does not,
+    /// only this client may be cut off from that broker.
+    pub fn down_brokers_without_controller(&self) -> Vec<BrokerId> {
+        if self.active_controller().is_some() {
+            return Vec::new();
+        }
+
+        let is_down = |broker: &&ObservedBroker| broker.state.is_dead() && !broker.is_unreachable();
+        self.brokers.iter().filter(is_down).map(|broker| broker.id).collect()
+    }
+
     /// The time that was set last.
     pub fn time(&self) -> ClusterTime {
         self.timeline.time()
@@ -246,6 +258,17 @@ impl ClusterPredicateValueSource for Observer {
 
     fn why_losses_are_incomplete(&self) -> Option<&'static str> {
         self.ledger.awaits_log_end.then_some("a leader has not returned the end of its log")
+    }
+
+    fn why_isrs_may_be_outdated(&self) -> Option<&'static str> {
+        if !self.host.is_attached() {
+            return None;
+        }
+
+        let down = self.down_brokers_without_controller();
+        let is_outdated = !down.is_empty()
+            && self.partitions.iter().any(|partition| has_outdated_isr(&partition.state, &down));
+        is_outdated.then_some("no controller can remove a dead broker from the ISRs")
     }
 
     fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {

@@ -452,6 +452,13 @@ pub trait ClusterPredicateValueSource {
     fn why_losses_are_incomplete(&self) -> Option<&'static str> {
         None
     }
+
+    /// Why there may be more under-replicated partitions than the metadata has. It is for a cluster
+    /// that cannot know [`Self::partitions_with_outdated_isr`].
+    fn why_isrs_may_be_outdated(&self) -> Option<&'static str> {
+        None
+    }
+
     /// The partitions that are not under-replicated by the metadata, but whose ISR lists a broker
     /// that has been down for [`OUTDATED_ISR_SESSION_TIMEOUTS`].
     fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {

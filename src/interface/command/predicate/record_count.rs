@@ -24,12 +24,13 @@ impl RecordCount {
         source: &dyn ClusterPredicateValueSource,
     ) -> Option<RecordCount> {
         let mut count = source.cluster_metric(metric)?;
+        let mut lower_bound_reason = None;
         if metric == ClusterMetric::UnderReplicated {
             count += source.partitions_with_outdated_isr().len() as u64;
+            lower_bound_reason = source.why_isrs_may_be_outdated();
+        } else if metric.is_loss() {
+            lower_bound_reason = source.why_losses_are_incomplete();
         }
-
-        let lower_bound_reason =
-            if metric.is_loss() { source.why_losses_are_incomplete() } else { None };
         Some(RecordCount { count, lower_bound_reason })
     }
 }
