@@ -102,6 +102,35 @@ fn plain_mode_confirms_deleting_a_group_that_was_not_polled_yet() {
     );
 }
 
+#[test]
+fn a_new_client_waits_for_the_quorum_before_it_evaluates_a_condition() {
+    let server = ServerProcess::start(&[]);
+    server.ctl("topic create orders --partitions 3 --replicas 3");
+    server.ctl("wait under-replicated = 0");
+    server.ctl("kill 2 3");
+    // The metadata stays as it was. Only the timeout of DescribeQuorum shows that it is outdated.
+    server.ctl("wait controller = none");
+    let servers = server.bootstrap();
+
+    let outdated = "at least 0: no controller can remove a dead broker from the ISRs";
+    std::thread::scope(|scope| {
+        for (line, observed) in [
+            ("expect under-replicated = 0", outdated),
+            ("wait under-replicated = 0 --within 1s", outdated),
+            ("expect leaderless = 0", "leaderless is 2"),
+            ("wait leaderless = 0 --within 1s", "leaderless is 2"),
+        ] {
+            let mut command = client_command();
+            command.args(line.split(' ')).args(["-b", &servers]);
+            scope.spawn(move || {
+                let ended = command.run_with_input("");
+                let output = ended.printed();
+                assert!(ended.code != Some(0) && output.contains(observed), "{line}: {output}");
+            });
+        }
+    });
+}
+
 /// Every setting of every topic and broker, as the cluster reports it.
 fn all_configs(server: &ServerProcess, topics: &[&str], brokers: u16) -> Vec<String> {
     let topics = topics.iter().map(|topic| format!("config describe topic {topic} --all"));

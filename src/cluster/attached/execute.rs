@@ -384,6 +384,9 @@ impl AttachedCluster {
     ) -> T {
         let predicate_id = self.inner.lock_state().watch_predicate(predicate.clone());
         self.wait_for_responses();
+        // Without a controller the metadata is outdated, and it takes longer to find that out.
+        self.wait_for_quorum();
+
         let result = evaluate();
         self.inner.lock_state().unwatch_predicate(predicate_id);
         result

@@ -12,14 +12,12 @@ use std::time::Duration;
 /// How long `status` waits for the space of the disks. In a large cluster it knows only some by
 /// then.
 const DISKS_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long it waits for DescribeQuorum, which times out on every broker if there is no controller.
+/// How long to wait for DescribeQuorum, which times out on every broker if there is no controller.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The status by the responses so far.
 pub(super) fn cluster_status(cluster: &AttachedCluster) -> ClusterStatus {
-    let knows_quorum = cluster.inner.wait_until(QUORUM_TIMEOUT, |observed| {
-        observed.coverage.knows_quorum || !observed.coverage.has_responding_broker
-    });
+    let knows_quorum = cluster.wait_for_quorum();
 
     let mut observed = cluster.inner.lock_state();
     let view = observed.build_view(&ViewRequest::default(), cluster.inner.now_ms());
@@ -72,6 +70,14 @@ impl AttachedCluster {
         });
         self.observe_high_watermarks();
         cluster_status(self)
+    }
+
+    /// Waits until it is known whether there is a controller, or no broker answers. Returns `false`
+    /// if neither is so after [`QUORUM_TIMEOUT`].
+    pub(super) fn wait_for_quorum(&self) -> bool {
+        self.inner.wait_until(QUORUM_TIMEOUT, |observed| {
+            observed.coverage.knows_quorum || !observed.coverage.has_responding_broker
+        })
     }
 
     /// Waits until it is known whether the records that are uncommitted now get committed. A leader
