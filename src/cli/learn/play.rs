@@ -636,7 +636,7 @@ fn update_lesson_outputs(lesson: Lesson) -> CliResult {
     if let Some(mismatch) = play_to_end(&mut player, &mut host, |_, _| Ok(()))? {
         return Err(CliError::failed(mismatch));
     }
-    let after = player.updated_source();
+    let after = player.updated_source().map_err(CliError::failed)?;
     if before == after {
         return output::print_text(&format!("{file}: nothing to change"));
     }

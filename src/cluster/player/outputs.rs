@@ -30,7 +30,7 @@ pub fn fill_in_outputs(file: &str, text: &str) -> Result<String, String> {
     let mut claims = Vec::from_iter(alive_claims.find(&mut holds));
     claims.extend(FINAL_EXPECTATIONS.into_iter().map(str::to_owned).filter(holds));
 
-    let mut text = player.updated_source();
+    let mut text = player.updated_source().map_err(|error| error.to_string())?;
     if !claims.is_empty() {
         text.push_str("\nIn the end:\n\n```kafkarium\n");
         for claim in claims {

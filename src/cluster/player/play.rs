@@ -10,6 +10,7 @@
 use super::host::LessonHost;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::{Command, Reply};
+use kafkarium_lessons::{LessonParseError, find_script_line};
 use kafkarium_view::lesson_model::{
     Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction, LessonScriptLine,
     LessonTextSpan, Paragraph, ShownLessonPart,
@@ -318,8 +319,24 @@ impl LessonPlayer {
     }
 
     /// The lesson's source with the recorded outputs.
-    pub fn updated_source(&self) -> String {
+    ///
+    /// # Errors
+    /// If an output would replace a command, with its line.
+    pub fn updated_source(&self) -> Result<String, LessonParseError> {
         let mut source = self.lesson.source.clone();
+        for (range, output) in &self.outputs {
+            if let Some((index, text)) = find_script_line(&source[range.clone()], output) {
+                return Err(LessonParseError {
+                    file: self.lesson.file.clone(),
+                    line: source[..range.start].lines().count() + 1 + index,
+                    reason: format!(
+                        "`{text}` is below `----`, where the output would replace it: move it to \
+                         a block of its own, or delete it"
+                    ),
+                });
+            }
+        }
+
         for (range, output) in self.outputs.iter().rev() {
             // In a list, the output is indented like the separator above it.
             let separator = source[..range.start].lines().next_back().unwrap_or_default();
@@ -327,7 +344,7 @@ impl LessonPlayer {
             let lines: String = output.split('\n').flat_map(|line| [indent, line, "\n"]).collect();
             source.replace_range(range.clone(), &lines);
         }
-        source
+        Ok(source)
     }
 
     fn build_mismatch(
@@ -702,6 +719,26 @@ mod tests {
         while let Some(step) = player.play_next(&mut host) {
             step.unwrap_or_else(|mismatch| panic!("{mismatch}"));
         }
-        assert_eq!(player.updated_source(), LESSON);
+        assert_eq!(player.updated_source().as_deref(), Ok(LESSON));
+    }
+
+    #[test]
+    fn an_update_replaces_no_line_of_the_script() {
+        let update = |source: &str| {
+            let lesson = Arc::new(kafkarium_lessons::parse_lesson("a.md", source).expect("a demo"));
+            let mut host = initial_timeline(&lesson);
+            let mut player = LessonPlayer::for_output_capture(lesson);
+            while let Some(step) = player.play_next(&mut host) {
+                step.unwrap_or_else(|mismatch| panic!("{mismatch}"));
+            }
+            player.updated_source().map_err(|error| error.line)
+        };
+
+        for added in
+            ["kill 1", "! start 9", "run 2s", "# later", "----", "produce t --value 'a\nb'"]
+        {
+            let source = LESSON.replace("alive is 2.\n", &format!("alive is 2.\n\n{added}\n"));
+            assert_eq!(update(&source), Err(22), "{added}");
+        }
     }
 }

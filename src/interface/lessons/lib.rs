@@ -33,7 +33,8 @@ pub use builtin::{
 pub use from_history::{OUTPUT_PLACEHOLDER, lesson_duration, lesson_from_history};
 pub use glossary::{GLOSSARY, GlossaryTerm};
 pub use parse::{
-    FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with_plan, reseed_incident,
+    FaultPlanValidator, LessonParseError, find_script_line, parse_lesson, parse_lesson_with_plan,
+    reseed_incident,
 };
 pub use summary::{duration_minutes, takeaway};
 pub use topics::{ScriptedTopic, first_topic};

@@ -518,6 +518,26 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 }
 
+/// The first line of an expected output that belongs to a script: a command, a comment or another
+/// separator. Returns its index, from 0, and its text. A line that `printed` has too is output.
+pub fn find_script_line<'a>(expected: &'a str, printed: &str) -> Option<(usize, &'a str)> {
+    let mut rest = expected;
+    for (index, line) in expected.split_inclusive('\n').enumerate() {
+        let text = rest[..command_length(rest)].trim();
+        rest = &rest[line.len()..];
+        let line = line.trim();
+        if line.is_empty() || printed.lines().any(|output| output.trim() == line) {
+            continue;
+        }
+
+        let command = text.strip_prefix(MUST_FAIL_PREFIX).unwrap_or(text);
+        if line == OUTPUT_SEPARATOR || line.starts_with('#') || parse_action(command).is_ok() {
+            return Some((index, line));
+        }
+    }
+    None
+}
+
 /// The bytes of the first command of a block, with its line break. As in a shell, a quoted value
 /// continues on the next line.
 fn command_length(block: &str) -> usize {
