@@ -158,12 +158,15 @@ impl DiskSpaceMonitor {
         self.is_awaited.swap(false, Ordering::SeqCst)
     }
 
-    /// Creates the reserve file of a data folder, if the disk is small and has room for it.
+    /// Creates the reserve file of a data folder, if the disk is small and still accepts records
+    /// with it.
     pub(crate) fn keep_reserve_file(&self, data_folder: &Path) {
-        if self.free_bytes() < RESERVE_FILE_BELOW_BYTES && !self.is_scarce_after(0) {
+        let file_bytes = self.reserve_bytes / 2;
+        let needed_bytes = self.resume_bytes() + file_bytes;
+        if (needed_bytes..RESERVE_FILE_BELOW_BYTES).contains(&self.free_bytes()) {
             // Not every file system can allocate space in advance. The thresholds hold without the
             // file.
-            let _ = files::create_reserve_file(data_folder, self.reserve_bytes / 2);
+            let _ = files::create_reserve_file(data_folder, file_bytes);
         }
     }
 }

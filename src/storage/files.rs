@@ -159,10 +159,11 @@ pub fn disk_space(folder: &Path) -> DiskSpace {
     }
 }
 
-/// Allocates the reserve file of a data folder, unless it exists.
+/// Allocates the reserve file of a data folder, unless it has its size. A failed or interrupted
+/// allocation leaves a shorter file.
 pub(super) fn create_reserve_file(data_folder: &Path, bytes: u64) -> io::Result<()> {
     let path = data_folder.join(RESERVE_FILE);
-    if path.exists() {
+    if path.metadata().is_ok_and(|file| file.len() >= bytes) {
         return Ok(());
     }
     let allocate = |file: &File| {

@@ -101,3 +101,19 @@ fn a_cluster_starts_on_a_disk_that_another_program_has_filled() {
     produce(&cluster, "orders", 1);
     assert!(!notices(&cluster).contains("crashed"), "{}", notices(&cluster));
 }
+
+#[test]
+fn a_start_completes_the_reserve_file_as_soon_as_there_is_room() {
+    let temporary = tempfile::tempdir().expect("a folder");
+    let folder = temporary.path().canonicalize().expect("a path");
+    let disk = SimulatedDisk::new(&folder, 200 * MB);
+    start(&folder, &ClusterOptions::default(), "the first start").shut_down();
+
+    // An allocation that has failed leaves an empty file.
+    let reserve = folder.join("kafkarium.reserve");
+    std::fs::write(&reserve, "").expect("written");
+    disk.leave_free(90 * MB);
+    let cluster = start(&folder, &ClusterOptions::default(), "the second start");
+    eventually("the reserve", || (reserve.metadata().ok()?.len() > 10 * MB).then_some(()));
+    produce(&cluster, "orders", 1);
+}
