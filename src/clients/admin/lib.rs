@@ -23,6 +23,7 @@ pub mod groups;
 mod last_records;
 mod leader_offsets;
 pub mod lookup;
+mod no_effect;
 mod outcome;
 mod partitions;
 pub mod permissions;
@@ -245,11 +246,16 @@ pub fn run_with_outcome(command: &Command, transport: &mut dyn Transport) -> Opt
     if let Some((reply, _)) = reassignment::start_command(command, transport) {
         return Some(reply.into());
     }
-    if let Command::Topic(command) = command {
-        let outcome = run_topic_command(command, transport);
-        return Some(outcome.unwrap_or_else(|error| error.into_reply(transport).into()));
+
+    let mut outcome = match command {
+        Command::Topic(command) => run_topic_command(command, transport)
+            .unwrap_or_else(|error| error.into_reply(transport).into()),
+        _ => run_other_command(command, transport)?.into(),
+    };
+    if outcome.reply.is_success() && outcome.topic_effect != Some(TopicEffect::AlreadyExisted) {
+        outcome.reply = outcome.reply.with_warnings(no_effect::warning(command, transport));
     }
-    run_other_command(command, transport).map(AdminOutcome::from)
+    Some(outcome)
 }
 
 /// The result of `topic describe`, for a caller that examines it before it replies.
