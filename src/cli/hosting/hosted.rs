@@ -47,15 +47,19 @@ pub(crate) struct LiveClusterWithServers {
 }
 
 impl LiveClusterWithServers {
-    /// Restores the preferred leaders, creates the users and topics, and runs the commands of
-    /// `--init` unless `shutdown` is set meanwhile. The brokers have to be ready. Returns the
-    /// warnings about topics, which are events of the cluster too.
+    /// Restores the preferred leaders, updates the stored settings, creates the users and topics,
+    /// and runs the commands of `--init` unless `shutdown` is set meanwhile. The brokers have to be
+    /// ready. Returns the warnings about settings and topics, which are events of the cluster too.
     ///
     /// # Errors
     /// Why a user cannot be created, or which command has failed.
     pub(crate) fn initialize(&self, shutdown: &AtomicBool) -> Result<Vec<String>, CliError> {
         self.cluster.wait_for_leaders();
         self.cluster.restore_preferred_leaders();
+
+        let print = |line: &String| output::print_notice(&format!("kafkarium: {line}"));
+        let settings = self.cluster.update_stored_settings();
+        settings.notices.iter().for_each(print);
 
         // The console stays open after this error, so clients must not wait for ever.
         self.cluster
@@ -64,7 +68,7 @@ impl LiveClusterWithServers {
             .inspect_err(|_| self.cluster.admit_all())?;
 
         let topics = self.cluster.create_initial_topics()?;
-        topics.notices.iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
+        topics.notices.iter().for_each(print);
         if let Some((registry, level)) = &self.default_compatibility {
             registry
                 .set_default_compatibility(*level)
@@ -75,7 +79,7 @@ impl LiveClusterWithServers {
             file.run(target, &self.cluster, shutdown)?;
         }
         self.cluster.set_initializing(false);
-        Ok(topics.warnings)
+        Ok([settings.warnings, topics.warnings].concat())
     }
 
     /// The URL of the HTTP API, if there is one.
@@ -286,9 +290,9 @@ fn to_cli_error(
             CliError::new(ExitStatus::PortInUse, reason)
         }
         _ if port_in_use.is_some() => CliError::new(ExitStatus::PortInUse, error.to_string()),
-        ClusterStartError::Setting { .. } | ClusterStartError::Settings(_) => {
-            CliError::usage(error)
-        }
+        ClusterStartError::Setting { .. }
+        | ClusterStartError::Settings(_)
+ => CliError::usage(error),
         _ => CliError::new(ExitStatus::Io, error.to_string()),
     }
 }

@@ -204,7 +204,6 @@ pub(crate) fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> Brok
         skew_ms,
         in_flight: HashMap::new(),
         held: Vec::new(),
-        awaiting_demo_limit: Vec::new(),
         blocked_produces: VecDeque::new(),
         effects: Vec::new(),
         unacked: AckAuditPendingBatches::default(),
@@ -292,9 +291,6 @@ struct BrokerThread {
     in_flight: HashMap<RequestToken, InFlightRequest>,
     /// Requests that the interceptor holds, and later ones of their connections, in order.
     held: Vec<BrokerQueuedRequest>,
-    /// Produce requests that wait for the removal of the demo's size limit, and all that follows on
-    /// their connections, in order.
-    awaiting_demo_limit: Vec<(ConnectionId, BrokerMailboxItem)>,
     /// Produce requests that wait until the store has capacity, in order.
     blocked_produces: VecDeque<BrokerQueuedRequest>,
     /// The effects of the current step. The vector is kept to save allocations.
@@ -446,34 +442,8 @@ impl BrokerThread {
         None
     }
 
-    /// The connection of an item that has to wait for the removal of the demo's size limit. All
-    /// that follows on that connection waits too, also its end: a producer with acks=0 has left.
-    fn connection_awaiting_demo_limit(&self, item: &BrokerMailboxItem) -> Option<ConnectionId> {
-        let (BrokerMailboxItem::Request { connection, .. }
-        | BrokerMailboxItem::ConnectionClosed(connection)) = item
-        else {
-            return None;
-        };
-        if self.awaiting_demo_limit.iter().any(|(waiting, _)| *waiting == connection.id) {
-            return Some(connection.id);
-        }
-
-        let BrokerMailboxItem::Request { header, request: Request::Produce(produce), .. } = item
-        else {
-            return None;
-        };
-        let image = self.broker().metadata_image();
-        let must_wait = self.host.demo_limit.must_wait(header.client_id.as_deref(), produce, image);
-        must_wait.then_some(connection.id)
-    }
-
     /// Passes one item of the mailbox to the engine, or to its handler on this thread.
     fn handle_mailbox_item(&mut self, item: BrokerMailboxItem) {
-        if let Some(connection) = self.connection_awaiting_demo_limit(&item) {
-            self.awaiting_demo_limit.push((connection, item));
-            return;
-        }
-
         match item {
             BrokerMailboxItem::Request { connection, token, header, request } => {
                 self.on_request_arrived(BrokerQueuedRequest {
@@ -487,9 +457,6 @@ impl BrokerThread {
             BrokerMailboxItem::RetryHeldRequests => {
                 for pending in std::mem::take(&mut self.held) {
                     self.offer_to_interceptor(pending);
-                }
-                for (_, item) in std::mem::take(&mut self.awaiting_demo_limit) {
-                    self.handle_mailbox_item(item);
                 }
             }
 

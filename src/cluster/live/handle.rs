@@ -342,8 +342,7 @@ impl LiveCluster {
         );
     }
 
-    /// Offers the held requests to the interceptor again, and those that wait for the removal of
-    /// the demo's size limit.
+    /// Offers the held requests to the interceptor again.
     pub fn retry_held_requests(&self) {
         for slot in self.inner.lock_brokers().values() {
             slot.mailbox.push(BrokerMailboxItem::RetryHeldRequests);

@@ -12,7 +12,6 @@
 
 use crate::busy_brokers::{BusyBrokerTracker, BusyReport};
 use crate::clock::LiveClock;
-use crate::demo_limit::DemoLimitGate;
 use crate::fd_limit::{self, ClusterConnectionLimit};
 use crate::history::{HostHistoryEvent, LiveClusterEventHistory};
 use crate::interceptor::RequestInterceptor;
@@ -80,8 +79,6 @@ pub(crate) struct LiveHostState {
     pub cold_read_bytes: Arc<AtomicU64>,
     /// Holds the clients of other programs during the initialization.
     pub startup_gate: StartupGate,
-    /// Holds the records of other clients until their topic has lost the demo's size limit.
-    pub demo_limit: DemoLimitGate,
     slow_elections: Mutex<SlowElectionDetector>,
     /// The delays of links and disks. The clock has those of the machine.
     delays: Mutex<HostDelays>,
@@ -141,7 +138,6 @@ impl LiveHostState {
             request_counts: Mutex::default(),
             cold_read_bytes: Arc::default(),
             startup_gate: StartupGate::default(),
-            demo_limit: DemoLimitGate::default(),
             slow_elections: Mutex::default(),
             delays: Mutex::default(),
             intervention_ms: AtomicU64::new(0),

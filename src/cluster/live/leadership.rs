@@ -64,7 +64,7 @@ impl LiveCluster {
     }
 
     /// The brokers that serve clients.
-    fn serving_brokers(&self) -> Vec<BrokerId> {
+    pub(super) fn serving_brokers(&self) -> Vec<BrokerId> {
         let slots = self.inner.lock_brokers();
         let serving =
             slots.iter().filter(|(_, slot)| slot.status.is_serving() && slot.address.is_some());

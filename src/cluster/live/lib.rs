@@ -10,8 +10,9 @@
 //!   options. `initial_topics.rs`, `leadership.rs` and `demo_progress.rs` follow the start of the
 //!   brokers, `startup_gate.rs` holds other programs meanwhile, and `start_error.rs` has the
 //!   errors.
-//! - Records that must stay: `demo_limit.rs` removes the demo's size limit for other clients, and
+//! - Settings of earlier starts: `stored_settings.rs` corrects those in the metadata log, and
 //!   `remembered_policy.rs` gives existing topics the cleanup policy of an earlier start.
+//! - The demo: `demo_retention.rs` deletes its old records.
 //! - Ports: `ports.rs` and `broker_sockets.rs` bind them, and `acceptor.rs` accepts connections up
 //!   to `fd_limit.rs`. `extra_listener.rs` and `advertised.rs` serve further listeners.
 //! - Connections: `socket_server.rs` has those of a broker, and `connection.rs` one of them, with
@@ -51,8 +52,8 @@ mod command_state;
 mod connection;
 mod connection_tasks;
 pub mod data_loss_notices;
-mod demo_limit;
 mod demo_progress;
+mod demo_retention;
 pub mod events;
 mod execute;
 mod extra_listener;
@@ -86,6 +87,7 @@ mod socket_server;
 mod start_error;
 mod startup_gate;
 mod status;
+mod stored_settings;
 mod supervisor;
 mod tls;
 mod wire_capture;

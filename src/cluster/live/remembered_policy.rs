@@ -9,12 +9,9 @@
 
 use crate::handle::LiveCluster;
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_command::{Command, ConfigCommand, ConfigResourceArg, Reply};
+use kafkarium_command::{ConfigCommand, ConfigResourceArg};
 use kafkarium_engine::controller::configs::inherits_static_value;
 use kafkarium_engine::controller::record::ConfigResource;
-use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_view::OWN_CLIENT_ID;
-use kafkarium_workload::COMMAND_TIMEOUT;
 
 impl LiveCluster {
     /// Moves a remembered cleanup policy into the topics that have it from the brokers. The cluster
@@ -26,30 +23,18 @@ impl LiveCluster {
     }
 
     fn set_policy_of_existing_topics(&self, policy: &KeyValueArg) -> Result<(), String> {
-        // A broker serves only once it has the topics of all earlier starts.
-        let snapshots = self.fetch_partition_snapshots(Vec::new());
-        let serving = snapshots.into_iter().find(|snapshot| snapshot.serves_clients);
-        let image = serving.ok_or("no broker answers")?.image;
-
-        let mut transport = TcpTransport::new(&self.internal_bootstrap_servers(), OWN_CLIENT_ID)
-            .map_err(|error| error.to_string())?;
+        let image = self.inner.fetch_serving_image().ok_or("no broker answers")?;
         for name in image.topic_ids.keys() {
             let own = image.configs.get(&ConfigResource::Topic(name.clone()));
             if !inherits_static_value(&image, &self.inner.config, own, &policy.key) {
                 continue;
             }
 
-            let change = Command::Config(ConfigCommand::Alter {
+            self.alter_config(ConfigCommand::Alter {
                 entity: ConfigResourceArg::Topic(name.clone()),
                 set: vec![policy.clone()],
                 delete: Vec::new(),
-            });
-            transport.restart_timeout(COMMAND_TIMEOUT);
-            if let Some(Reply::Failed { reason, .. }) =
-                kafkarium_admin::run(&change, &mut transport)
-            {
-                return Err(reason);
-            }
+            })?;
         }
 
         self.inner.lock_manifest().forget_cleanup_policy().map_err(|error| error.to_string())

@@ -8,6 +8,7 @@
 //!
 //! Not here: the brokers' data.
 
+use crate::stored_settings::NamedSettings;
 use kafkarium_base::prng::Prng;
 use kafkarium_command::racks::Racks;
 use kafkarium_config::options::{ClusterOptions, port_at};
@@ -72,6 +73,9 @@ struct StoredClusterRoster {
     owners: FolderOwners,
     #[serde(default, skip_serializing_if = "ProvisionedUsers::is_empty")]
     users: ProvisionedUsers,
+    /// `None` in the folder of an earlier version, which may have the demo's size limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    named_settings: Option<NamedSettings>,
 }
 
 impl StoredClusterRoster {
@@ -247,6 +251,19 @@ impl ClusterMembershipFile {
             let _ = self.save();
         }
         Ok(())
+    }
+
+    /// The settings that the last start has named; `None` if it has not recorded them.
+    pub(crate) fn named_settings(&self) -> Option<NamedSettings> {
+        self.contents.named_settings
+    }
+
+    /// Stores the settings of a start that has applied them. A cluster has to start on a full disk,
+    /// so after a failure the next start applies them again.
+    pub(crate) fn set_named_settings(&mut self, settings: NamedSettings) {
+        if self.contents.named_settings.replace(settings) != Some(settings) {
+            drop(self.save());
+        }
     }
 
     /// The users that starts have created.
@@ -428,6 +445,7 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster
         retention: StoredRetention { is_complete: true, ..StoredRetention::default() },
         owners: FolderOwners::none(),
         users: ProvisionedUsers::default(),
+        named_settings: Some(NamedSettings::of(options)),
     }
 }
 

@@ -30,6 +30,7 @@ use crate::roster::{self, ClusterMembershipFile, ManifestBroker};
 use crate::socket_server::{SocketServer, login_frame_splitter};
 use crate::start_error::ClusterStartError;
 use crate::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
+use crate::stored_settings::NamedSettings;
 use crate::{folder_differences, jwks, login, ports};
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::prng::Prng;
@@ -201,7 +202,9 @@ impl Supervisor {
         let observer = Observer::new(observer_config(&options, &config));
         let host = Arc::new(LiveHostState::new(rng.fork("links"), observer));
         host.clock.set_speed(options.speed.permille);
-        if options.holds_clients {
+        // `LiveCluster::update_stored_settings` may have something to change.
+        let has_other_settings = manifest.named_settings() != Some(NamedSettings::of(&options));
+        if options.holds_clients || has_other_settings {
             host.startup_gate.close();
         }
 
@@ -267,7 +270,7 @@ impl Supervisor {
         let weak = Arc::downgrade(self);
         let ticker = std::thread::Builder::new().name("ticker".to_owned()).spawn(move || {
             let mut catch_up = crate::observer_feed::ObserverCatchUp::default();
-            let mut demo_limit = crate::demo_limit::DemoLimitUpkeep::default();
+            let mut demo_retention = crate::demo_retention::DemoRetention::default();
             while let Some(supervisor) = weak.upgrade() {
                 if !supervisor.wait_for_tick() {
                     return;
@@ -277,7 +280,7 @@ impl Supervisor {
                 }
                 supervisor.host.review_busy_brokers();
                 catch_up.on_tick(&supervisor);
-                demo_limit.on_tick(&supervisor);
+                demo_retention.on_tick(&supervisor);
             }
         })?;
         *self.ticker.lock().unwrap_or_else(PoisonError::into_inner) = Some(ticker);

@@ -6,6 +6,7 @@ mod demo;
 mod model;
 mod projects;
 mod retention;
+mod settings;
 
 use crate::support::runner::RunToEnd;
 use crate::support::{ServerProcess, kafkarium_command};

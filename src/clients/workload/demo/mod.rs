@@ -2,11 +2,10 @@
 //! order per key has a meaning; and the members of the group that reads them.
 //!
 //! Invariants: record n is the same in every run. All records of a customer are in one partition of
-//! a topic. Topics keep at most 4 MB per partition until another client writes to them, and in a
-//! simulated cluster only their last 90 seconds.
+//! a topic. On a live cluster its topics have no size limit, which would delete the records of
+//! other clients too. In a simulated cluster they keep only their last 90 seconds.
 //!
-//! Not here: when records are written (`load`), and the removal of the size limit
-//! (`cluster/live/demo_limit.rs`).
+//! Not here: when records are written (`load`), and deleted (`cluster/live/demo_retention.rs`).
 
 mod placement;
 
@@ -26,11 +25,14 @@ use kafkarium_client::member::GroupMemberClientOptions;
 use kafkarium_client::member::assignor::ClientSideAssignor;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_command::values::{RateTimeUnit, RecordRate};
+use kafkarium_command::values::{KeyValueArg, RateTimeUnit, RecordRate};
 use kafkarium_command::{DEMO_TOPICS as TOPICS, DisplayRecord};
+use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::records::{self, Record};
 use kafkarium_protocol::requests::{TOPIC_RESOURCE, describe_configs_request};
-use kafkarium_view::ledger::TAG_HEADER;
+use kafkarium_view::ledger::{LedgerTag, TAG_HEADER};
+use std::collections::BTreeMap;
 
 /// Its first rate, over all topics.
 pub(crate) const RATE: RecordRate = RecordRate { count: 200, per: RateTimeUnit::Second };
@@ -39,21 +41,24 @@ const SHARES: [(&str, u64); 3] = [("clicks", 11), ("orders", 6), ("payments", 3)
 const CUSTOMERS: u64 = 240;
 const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
 const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout"];
-/// The setting that keeps its topics small.
+/// The size limit of a topic's partitions.
 pub const SIZE_LIMIT_CONFIG: &str = "retention.bytes";
-/// It writes to a topic without that limit only while one replica of all partitions together has
-/// fewer bytes than this.
-pub const UNLIMITED_TOPIC_BYTES_MAX: u64 = 100_000_000;
-/// The settings of its topics on a live cluster. With 14 partitions and three replicas they keep at
-/// most 168 MB of records, which leaves room for the databases' overhead within 500 MB. The values
-/// also identify the topics, so they are none that users commonly choose.
-const LIVE_TOPIC_CONFIGS: [(&str, u64); 2] =
-    [(SIZE_LIMIT_CONFIG, 2_900_000), ("segment.bytes", 1_100_000)];
-/// The same in a simulated cluster, and in the data folders of earlier versions.
+const SEGMENT_CONFIG: &str = "segment.bytes";
+/// It writes to a topic only while one replica of all partitions together has fewer bytes than
+/// this.
+pub const TOPIC_BYTES_MAX: u64 = 100_000_000;
+/// On a live cluster, a partition keeps this many bytes and at most a segment more. With 14
+/// partitions and three replicas that is 168 MB, which leaves room for the databases' overhead
+/// within 500 MB. Earlier versions had this value as the size limit.
+pub const KEPT_BYTES: u64 = 2_900_000;
+/// The `segment.bytes` of its topics on a live cluster. It also identifies them, so it is no value
+/// that users commonly choose.
+pub const SEGMENT_BYTES: u64 = 1_100_000;
+/// The settings of its topics on a live cluster.
+const LIVE_TOPIC_CONFIGS: [(&str, u64); 1] = [(SEGMENT_CONFIG, SEGMENT_BYTES)];
+/// The same in a simulated cluster, and in the data folders of the first versions.
 const LARGE_TOPIC_CONFIGS: [(&str, u64); 2] =
-    [(SIZE_LIMIT_CONFIG, 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
-/// All settings by which its topics are recognised.
-const KNOWN_TOPIC_CONFIGS: [[(&str, u64); 2]; 2] = [LIVE_TOPIC_CONFIGS, LARGE_TOPIC_CONFIGS];
+    [(SIZE_LIMIT_CONFIG, 48 * 1024 * 1024), (SEGMENT_CONFIG, 16 * 1024 * 1024)];
 /// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about
 /// 30 MB a minute.
 const SIM_RETENTION_MS: u64 = 90_000;
@@ -90,12 +95,60 @@ fn count_matching(configs: &[(&str, u64)], has_config: impl Fn(&str, &str) -> bo
     configs.iter().filter(|(name, value)| has_config(name, &value.to_string())).count()
 }
 
-/// Whether a topic still has the size limit that the workload has given it, by its own settings.
-pub fn has_size_limit(has_config: impl Fn(&str, &str) -> bool) -> bool {
-    let [live_limit, _] = LIVE_TOPIC_CONFIGS;
-    // A user may well choose the round limit of earlier versions.
-    count_matching(&[live_limit], &has_config) == 1
-        || count_matching(&LARGE_TOPIC_CONFIGS, &has_config) == LARGE_TOPIC_CONFIGS.len()
+/// Whether the settings of a topic itself include all of these.
+fn has_all(own: &BTreeMap<String, String>, configs: &[(&str, u64)]) -> bool {
+    configs.iter().all(|(name, value)| own.get(*name) == Some(&value.to_string()))
+}
+
+/// Whether the workload deletes its old records in a topic that has one of its names, by the
+/// topic's own settings. A size limit is the user's, and decides instead.
+pub fn deletes_old_records(own: &BTreeMap<String, String>) -> bool {
+    has_all(own, &LIVE_TOPIC_CONFIGS) && !own.contains_key(SIZE_LIMIT_CONFIG)
+}
+
+/// The settings that a topic gets when it loses the size limit of an earlier version's workload;
+/// `None` if its own settings do not have that limit.
+pub fn replace_earlier_limit(
+    topic: &str,
+    own: &BTreeMap<String, String>,
+) -> Option<Vec<KeyValueArg>> {
+    let has_own_name = TOPICS.iter().any(|(name, _)| *name == topic);
+    // A renamed copy has inherited both settings.
+    let is_own_or_copy = has_own_name || has_all(own, &LIVE_TOPIC_CONFIGS);
+    if is_own_or_copy && has_all(own, &[(SIZE_LIMIT_CONFIG, KEPT_BYTES)]) {
+        return Some(Vec::new());
+    }
+
+    // A user may well choose one of these round values, so one alone would not identify the topic.
+    let segments = KeyValueArg { key: SEGMENT_CONFIG.to_owned(), value: SEGMENT_BYTES.to_string() };
+    (has_own_name && has_all(own, &LARGE_TOPIC_CONFIGS)).then(|| vec![segments])
+}
+
+/// The offset after the workload's records at the beginning of these batches of a topic, counted
+/// from the offset `start` on. It is `start` if the first record is another client's.
+pub fn find_own_records_end(topic: &str, start: i64, batches: &[Batch]) -> i64 {
+    let mut end = start;
+    for batch in batches {
+        let Ok(records) = records::iter_records(batch) else { return end };
+        for record in records {
+            match record {
+                Ok(record) if record.offset < start => {}
+                Ok(record) if is_generated(topic, &record) => end = record.offset + 1,
+                _ => return end,
+            }
+        }
+    }
+    end
+}
+
+/// Whether a record is exactly the one that the workload generates for its tag. The tag alone is no
+/// proof: background loads have it too, and `copy` passes it on.
+fn is_generated(topic: &str, record: &Record) -> bool {
+    let [(name, Some(tag))] = record.headers.as_slice() else { return false };
+    let Some(tag) = LedgerTag::parse(tag) else { return false };
+
+    let own = generate_record(tag.number, record.timestamp);
+    name == TAG_HEADER && own.topic == topic && own.key == record.key && own.value == record.value
 }
 
 /// Whether the workload has created a topic, by the topic's own settings and its oldest records.
@@ -104,15 +157,12 @@ pub fn is_own_topic(
     has_config: impl Fn(&str, &str) -> bool,
     read_records: impl FnOnce() -> Vec<DisplayRecord>,
 ) -> bool {
-    // Once another producer has written to it, the topic has no size limit, and its oldest records
-    // may be that producer's.
-    let [_, live_segments] = LIVE_TOPIC_CONFIGS;
-    if count_matching(&[live_segments], &has_config) == 1 {
+    // Its oldest records may be those of another producer.
+    if count_matching(&LIVE_TOPIC_CONFIGS, &has_config) == LIVE_TOPIC_CONFIGS.len() {
         return true;
     }
 
-    let counts = KNOWN_TOPIC_CONFIGS.iter().map(|configs| count_matching(configs, &has_config));
-    let matching = counts.max().unwrap_or(0);
+    let matching = count_matching(&LARGE_TOPIC_CONFIGS, &has_config);
     // Earlier versions also wrote into the topics of users, so records alone prove nothing.
     if matching == 0 {
         return false;
@@ -232,7 +282,9 @@ pub fn has_own_config(response: &Response) -> Option<bool> {
     let mut numbers = configs
         .iter()
         .filter_map(|config| Some((config.name.as_str(), config.value.as_ref()?.parse().ok()?)));
-    Some(numbers.any(|config| KNOWN_TOPIC_CONFIGS.as_flattened().contains(&config)))
+    Some(numbers.any(|config| {
+        LIVE_TOPIC_CONFIGS.contains(&config) || LARGE_TOPIC_CONFIGS.contains(&config)
+    }))
 }
 
 /// Record `number`, from 1: a click, an order or a payment, with its customer as the key. The
@@ -245,7 +297,8 @@ pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
         REGIONS[usize::try_from(customer % 4).expect("below 4")],
         4_400 + customer
     );
-    let order = 88_000 + number;
+    // The number in a tag can be any.
+    let order = number.saturating_add(88_000);
     let total = 500 + rng.next_below(40_000);
 
     let topic = topic_for_record(number);
@@ -285,7 +338,8 @@ pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
 
 fn topic_for_record(number: u64) -> &'static str {
     // The factor scatters the topics, so that the records of one tick include some of each.
-    let mut slot = number * 7 % SHARES.iter().map(|(_, share)| share).sum::<u64>();
+    let slots: u64 = SHARES.iter().map(|(_, share)| share).sum();
+    let mut slot = number % slots * 7 % slots;
     for (topic, share) in SHARES {
         match slot.checked_sub(share) {
             Some(left) => slot = left,
@@ -299,7 +353,9 @@ fn topic_for_record(number: u64) -> &'static str {
 mod tests {
     use super::*;
     use kafkarium_client::metadata::partition_for_key;
-    use std::collections::{BTreeMap, BTreeSet};
+    use kafkarium_protocol::records::BatchBuilder;
+    use kafkarium_view::ledger::WorkloadId;
+    use std::collections::BTreeSet;
 
     #[test]
     fn every_topic_gets_its_share_and_every_partition_some() {
@@ -324,6 +380,47 @@ mod tests {
             );
         }
         assert_eq!((counts["clicks"], counts["orders"], counts["payments"]), (1_100, 600, 300));
+    }
+
+    fn tag_header(number: u64) -> (String, Option<Bytes>) {
+        let tag = LedgerTag { load: WorkloadId(7), number };
+        (TAG_HEADER.to_owned(), Some(tag.to_string().into()))
+    }
+
+    #[test]
+    fn only_the_exact_record_of_a_tag_is_its_own() {
+        let tagged = |number| ProducerRecord {
+            headers: vec![tag_header(number)],
+            ..generate_record(number, 0)
+        };
+        let own = tagged(2);
+        let end_with = |second: &ProducerRecord, start| {
+            let mut batch = BatchBuilder::new().with_base_offset(10);
+            for record in [&own, second, &own] {
+                batch.push(0, record.key.as_deref(), record.value.as_deref(), &record.headers);
+            }
+            find_own_records_end(&own.topic, start, &[batch.build().expect("a batch")])
+        };
+        assert_eq!(end_with(&own, 10), 13);
+
+        let of_other_topic = tagged(1);
+        assert_ne!(of_other_topic.topic, own.topic);
+        let with_headers = |headers| ProducerRecord { headers, ..own.clone() };
+        for foreign in [
+            of_other_topic,
+            ProducerRecord { key: None, ..own.clone() },
+            ProducerRecord { value: Some("record 2".into()), ..own.clone() },
+            with_headers(Vec::new()),
+            with_headers(vec![tag_header(22)]),
+            with_headers(vec![tag_header(u64::MAX)]),
+            with_headers(vec![tag_header(2), ("trace".to_owned(), None)]),
+        ] {
+            assert_eq!(
+                [10, 11, 12].map(|start| end_with(&foreign, start)),
+                [11, 11, 13],
+                "{foreign:?}"
+            );
+        }
     }
 
     #[test]
