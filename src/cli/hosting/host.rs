@@ -305,7 +305,7 @@ impl LiveClusterArgs {
             ComposeError::Invalid(_) => CliError::usage(&error),
         })?;
         let ComposeCluster {
-            settings,
+            mut settings,
             topics,
             registry,
             taken,
@@ -313,6 +313,7 @@ impl LiveClusterArgs {
             left_out,
             other_service,
         } = cluster;
+        settings.set_overridden_variables(request.overrides);
         messages.controllers_notice = controllers;
         options.topics = topics;
         options.registry = registry;
@@ -559,6 +560,40 @@ mod tests {
                 (has_notice, has_warning),
                 "{more:?}"
             );
+        }
+    }
+
+    #[test]
+    fn with_secure_no_file_opens_the_plain_listener() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let write = |name: &str, text: &str| {
+            std::fs::write(folder.path().join(name), text).expect("written");
+            folder.path().join(name).display().to_string()
+        };
+        let listeners = "PLAINTEXT://0.0.0.0:9092";
+        let properties = write("server.properties", &format!("listeners={listeners}"));
+        let services = format!(
+            "services: {{kafka: {{image: apache/kafka, ports: ['9092:9092'], environment: \
+             {{KAFKA_LISTENERS: '{listeners}', \
+             KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://localhost:9092'}}}}}}"
+        );
+        let compose = write("compose.yaml", &services);
+
+        for (option, file, key) in
+            [("--config", &properties, "listeners"), ("--compose", &compose, "KAFKA_LISTENERS")]
+        {
+            let build = |more: &[&str]| {
+                let line = ["--secure", "--ephemeral", "--listen=0.0.0.0", option, file];
+                parse(&[&line, more].concat()).expect("valid").build_options(false).expect("fine")
+            };
+            let (options, messages) = build(&["--set=num.partitions=2"]);
+            assert!(options.listen.is_loopback(), "{option}");
+            assert!(options.listeners[0].listen.is_some_and(|secured| secured.is_unspecified()));
+            let remedy = format!("--set {key}=");
+            assert!(messages.notices.iter().any(|notice| notice.contains(&remedy)), "{messages:?}");
+
+            let (options, _) = build(&[&format!("--set={key}={listeners}")]);
+            assert!(options.listen.is_unspecified(), "{option}");
         }
     }
 

@@ -292,7 +292,7 @@ fn to_cli_error(
         _ if port_in_use.is_some() => CliError::new(ExitStatus::PortInUse, error.to_string()),
         ClusterStartError::Setting { .. }
         | ClusterStartError::Settings(_)
- => CliError::usage(error),
+        | ClusterStartError::Unsecured(_) => CliError::usage(error),
         _ => CliError::new(ExitStatus::Io, error.to_string()),
     }
 }

@@ -102,7 +102,8 @@ pub struct ExtraListenerOptions {
     pub advertised_port: Option<u16>,
     /// The address to listen on; `None`: that of the plain listener.
     pub listen: Option<IpAddr>,
-    /// Whether `listeners` names a host for it, so that `--secure` leaves it at its address.
+    /// Whether `--set` names a host for it, so that `--secure` leaves it at its address. The host
+    /// in a file or a variable does not count: that is usually an address inside a container.
     pub has_named_host: bool,
     /// Its own certificates, in place of those of the cluster's CA.
     pub stores: ListenerStores,
@@ -200,7 +201,7 @@ pub struct ClusterOptions {
     /// Whether the plain listener is only for the cluster's own clients, because the settings have
     /// none that they can use.
     pub is_plain_listener_internal: bool,
-    /// Whether `listeners` names a host for the plain listener.
+    /// Whether `--set` names a host for the plain listener.
     pub has_named_plain_host: bool,
     /// Whether `listeners` or `advertised.listeners` decide the ports, so that `--port` does not.
     pub has_configured_listeners: bool,
@@ -339,22 +340,50 @@ impl ClusterOptions {
     }
 
     /// With `--secure`, moves the listeners whose clients are super users without a login to
-    /// loopback, except those for which `listeners` names a host. Returns a notice if any has
-    /// moved.
+    /// loopback, except those for which `--set` names a host. Returns a notice if any has moved.
     pub(crate) fn keep_anonymous_on_loopback(&mut self) -> Option<String> {
         if !self.is_secure {
             return None;
         }
 
+        let (names, remedy) = self.move_anonymous_to_loopback()?;
+        Some(format!(
+            "--secure keeps the listeners without a login on loopback ({names}), because their \
+             clients are super users; to open one, {remedy}"
+        ))
+    }
+
+    /// Checks a start without `--secure` on a data folder that has had it.
+    ///
+    /// # Errors
+    /// If it would open a listener that `--secure` keeps on loopback.
+    pub(crate) fn check_start_without_secure(&self) -> Result<(), String> {
+        let Some((names, remedy)) = self.clone().move_anonymous_to_loopback() else {
+            return Ok(());
+        };
+        Err(format!(
+            "the data folder was started with --secure, and this start would open it to the network \
+             without a login ({names}): add --secure, or to open it all the same, {remedy}"
+        ))
+    }
+
+    /// Moves the listeners without a login to loopback, except those for which `--set` names a
+    /// host. Returns their names and how to open one; `None` if none has moved.
+    fn move_anonymous_to_loopback(&mut self) -> Option<(String, String)> {
         let is_moved = |one: &ExtraListenerOptions| one.admits_anonymous() && !one.has_named_host;
         let moved = self.move_to_loopback(!self.has_named_plain_host, is_moved);
         let (name, port) = moved.first()?;
-        let names = Vec::from_iter(moved.iter().map(|(name, _)| name.as_str())).join(", ");
-        Some(format!(
-            "--secure keeps the listeners without a login on loopback ({names}), because their \
-             clients are super users; a host in the setting listeners opens one, as in \
-             {name}://0.0.0.0:{port}"
-        ))
+
+        let remedy = if self.project.is_some() {
+            "repeat the file's listeners with the host 0.0.0.0 in --set KAFKA_LISTENERS=…"
+                .to_owned()
+        } else if self.broker_ids.is_empty() {
+            format!("name its host with --set, as in --set listeners={name}://0.0.0.0:{port}")
+        } else {
+            "pass the file of only one node, and name the host with --set listeners=…".to_owned()
+        };
+        let names = Vec::from_iter(moved.iter().map(|(name, _)| name.as_str()));
+        Some((names.join(", "), remedy))
     }
 
     /// Moves some further listeners to loopback, and with `moves_plain` the plain one with its

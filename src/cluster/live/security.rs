@@ -224,10 +224,12 @@ impl Supervisor {
     }
 
     /// Gives a user the credentials of its active fault, or else the password that its clients
-    /// have.
+    /// have. A user that was removed or has got another password stays as it is: brokers keep only
+    /// hashes, so the end of a fault could not restore that password.
     ///
     /// # Errors
-    /// If there is no such user, or the brokers refuse.
+    /// If there is no such user, it was changed and this is not the end of its fault, or the
+    /// brokers refuse.
     pub(super) fn update_credentials(&self, name: &str) -> Result<(), CommandError> {
         let passwords = self.security.as_ref().map(|security| &security.passwords);
         let passwords =
@@ -237,21 +239,35 @@ impl Supervisor {
             .get(name)
             .ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
 
+        let fault = self.host.with_faults(|faults| faults.login_fault(name));
+        let stored_fault = self.lock_manifest().users().fault(name);
+        let is_locked = stored_fault == Some(StoredLoginFault::Locked);
+        let image = self.fetch_serving_image().ok_or_else(|| "no broker answers".to_owned())?;
+        if !users::has_only_passwords(&image, name, &[own, &users::FAULT_PASSWORD], is_locked) {
+            if fault.is_none() && stored_fault.is_some() {
+                return Ok(self.store_login_fault(name, None)?);
+            }
+            return Err(format!(
+                "{name} was removed or has another password than in its files, and no login fault \
+                 undoes that: `kafkarium users add {name}` sets its password"
+            )
+            .into());
+        }
+
         let transport = &mut self.connect_plaintext()?;
-        match self.host.with_faults(|faults| faults.login_fault(name)) {
-            Some(LoginFault::Locked) => {
-                self.store_login_fault(name, Some(StoredLoginFault::Locked))?;
-                // Brokers refuse to delete credentials that are missing, as after an earlier lock.
-                users::set_credentials(name, &users::generate_password(), transport)?;
-                users::delete_credentials(name, transport)?;
-            }
-            Some(LoginFault::PasswordChanged) => {
+        let Some(fault) = fault else {
+            users::set_credentials(name, own, transport)?;
+            return Ok(self.store_login_fault(name, None)?);
+        };
+
+        // If the following steps are interrupted, all that they leave counts as locked.
+        self.store_login_fault(name, Some(StoredLoginFault::Locked))?;
+        // Also for a lock: brokers refuse to delete credentials that are missing.
+        users::set_credentials(name, &users::FAULT_PASSWORD, transport)?;
+        match fault {
+            LoginFault::Locked => users::delete_credentials(name, transport)?,
+            LoginFault::PasswordChanged => {
                 self.store_login_fault(name, Some(StoredLoginFault::PasswordChanged))?;
-                users::set_credentials(name, &users::generate_password(), transport)?;
-            }
-            None => {
-                users::set_credentials(name, own, transport)?;
-                self.store_login_fault(name, None)?;
             }
         }
         Ok(())

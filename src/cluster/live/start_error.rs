@@ -22,6 +22,9 @@ pub enum ClusterStartError {
     /// Settings contradict each other.
     #[error("--set: {0}")]
     Settings(String),
+    /// The start would open a data folder that has had `--secure` to the network.
+    #[error("{0}")]
+    Unsecured(String),
     /// The manifest of the data folder cannot be used.
     #[error(transparent)]
     Manifest(#[from] ClusterManifestError),

@@ -42,7 +42,7 @@ use kafkarium_config::StartMessages;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_config::security::state::{
-    ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user,
+    ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user, check_forgotten_secure,
 };
 use kafkarium_engine::access::jwt::JwtValidator;
 use kafkarium_engine::config::BrokerConfig;
@@ -152,6 +152,8 @@ impl Supervisor {
         mut data: DataDir,
     ) -> Result<Arc<Supervisor>, ClusterStartError> {
         let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
+
+        check_forgotten_secure(data.folder(), &options).map_err(ClusterStartError::Unsecured)?;
 
         let keeps_files = options.durability != Durability::Memory;
         data.upgrade_for_log_dirs(options.log_dirs.unwrap_or(1))?;

@@ -79,7 +79,7 @@ impl ScramCredential {
     }
 
     /// Whether the password is right. The time depends on the iterations.
-    pub(crate) fn matches_password(&self, hash: ScramHash, password: &str) -> bool {
+    pub fn matches_password(&self, hash: ScramHash, password: &str) -> bool {
         let Some(iterations) = NonZeroU32::new(self.iterations) else { return false };
         let salted = hash.salted_password(password, &self.salt.0, iterations);
         let tried =

@@ -3,6 +3,7 @@
 
 pub mod compaction;
 mod demo;
+mod logins;
 mod model;
 mod projects;
 mod retention;

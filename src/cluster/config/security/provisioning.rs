@@ -91,6 +91,11 @@ impl ProvisionedUsers {
         self.0.is_empty()
     }
 
+    /// The recorded login fault of a user.
+    pub fn fault(&self, user: &str) -> Option<StoredLoginFault> {
+        self.0.get(user)?.fault
+    }
+
     /// Records the login fault of a user, or its end.
     pub fn set_fault(&mut self, user: &str, fault: Option<StoredLoginFault>) {
         self.0.entry(user.to_owned()).or_default().fault = fault;

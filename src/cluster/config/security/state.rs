@@ -17,6 +17,10 @@ use std::sync::Arc;
 /// The principal of the plain listener's clients, above all the console.
 const ANONYMOUS: &str = "User:ANONYMOUS";
 
+/// The files in `secure/` that only a start with `--secure` creates.
+const PASSWORDS_FILE: &str = "passwords.json";
+const TOKEN_KEY_FILE: &str = "delegation-token.key";
+
 /// The defaults of `--secure`.
 pub const SECURE_DEFAULTS: [(&str, &str); 2] =
     [("authorizer.class.name", AUTHORIZER), ("super.users", "User:admin;User:ANONYMOUS")];
@@ -53,7 +57,7 @@ impl ClusterSecrets {
         files::create_private_dir(&folder)?;
         let authority = Arc::new(CertAuthority::open(&folder.join("authority.pem"))?);
 
-        let passwords_file = folder.join("passwords.json");
+        let passwords_file = folder.join(PASSWORDS_FILE);
         let has_earlier_passwords = options.is_secure && passwords_file.exists();
         let mut passwords = if options.is_secure {
             users::load_or_create_passwords(&passwords_file)?
@@ -69,7 +73,7 @@ impl ClusterSecrets {
         }
 
         let token_key = if options.is_secure {
-            users::load_or_create_token_key(&folder.join("delegation-token.key"))?
+            users::load_or_create_token_key(&folder.join(TOKEN_KEY_FILE))?
         } else {
             None
         };
@@ -86,6 +90,16 @@ impl ClusterSecrets {
     pub fn authority(&self) -> &Arc<CertAuthority> {
         &self.authority
     }
+}
+
+/// Keeps a forgotten `--secure` from opening the data of a folder to the network.
+///
+/// # Errors
+/// If an earlier start had `--secure`, and this one would open a listener without a login.
+pub fn check_forgotten_secure(data: &Path, options: &ClusterOptions) -> Result<(), String> {
+    let has_file = |name| data.join(SECURITY_FOLDER).join(name).exists();
+    let was_secure = has_file(PASSWORDS_FILE) || has_file(TOKEN_KEY_FILE);
+    if was_secure && !options.is_secure { options.check_start_without_secure() } else { Ok(()) }
 }
 
 /// Adds `User:ANONYMOUS` to the super users of a cluster with `--secure` or an internal plain
@@ -289,6 +303,32 @@ mod tests {
                 .is_none()
         );
         assert!(snapshot(data.path()).values().all(|(mode, _)| mode & 0o077 == 0));
+    }
+
+    #[test]
+    fn only_a_folder_that_has_had_secure_needs_set_to_be_opened() {
+        let options_of = |settings: &str| {
+            let settings = settings.split_whitespace().map(|one| one.parse().expect("KEY=VALUE"));
+            let listen = std::net::Ipv4Addr::UNSPECIFIED.into();
+            let options = ClusterOptions {
+                listen,
+                settings: settings.collect(),
+                ..ClusterOptions::default()
+            };
+            apply_own_settings(options, &mut Default::default()).expect("valid")
+        };
+        let data = tempfile::tempdir().expect("a folder");
+        let is_allowed =
+            |settings| check_forgotten_secure(data.path(), &options_of(settings)).is_ok();
+
+        let with_tls = "listeners=SSL://:1";
+        ClusterSecrets::open(data.path(), &options_of(with_tls)).expect("it starts");
+        assert!(is_allowed("") && is_allowed(with_tls));
+
+        start(data.path());
+        assert!(!is_allowed("") && !is_allowed(with_tls));
+        assert!(is_allowed("listeners=PLAINTEXT://0.0.0.0:1"));
+        assert!(is_allowed("listeners=SSL://:1 ssl.client.auth=required"));
     }
 
     #[test]

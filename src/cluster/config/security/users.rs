@@ -17,15 +17,17 @@ use kafkarium_base::secret_keys::DelegationSecretKey;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::AclResourceFilter;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::scram_users;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_text::{FileSizeLimit, read_file, read_utf8_file};
+use kafkarium_text::{FileSizeLimit, read_utf8_file};
 use ring::rand::{SecureRandom, SystemRandom};
 use std::collections::BTreeMap;
 use std::io;
 use std::num::NonZeroU32;
 use std::path::Path;
+use std::sync::LazyLock;
 
 /// The users, and what they may do.
 pub(crate) const USERS: [(&str, &str); 3] = [
@@ -52,8 +54,12 @@ pub(super) const ITERATIONS: NonZeroU32 = NonZeroU32::new(4_096).expect("more th
 /// How many random bytes a password has.
 const PASSWORD_BYTES: usize = 18;
 
+/// The password that a login fault gives a user. No client has it, and it shows whether the user's
+/// credentials are still those of the fault.
+pub static FAULT_PASSWORD: LazyLock<Secret> = LazyLock::new(generate_password);
+
 /// An unpredictable password, without characters that are special in a shell or a configuration.
-pub fn generate_password() -> Secret {
+fn generate_password() -> Secret {
     let mut bytes = [0; PASSWORD_BYTES];
     SystemRandom::new().fill(&mut bytes).expect("the system has randomness");
     // The letter keeps it from beginning with `-`, which a program may take for an option.
@@ -65,8 +71,8 @@ pub fn generate_password() -> Secret {
 /// # Errors
 /// The error of the disk, or that the file is invalid.
 pub(crate) fn load_or_create_passwords(path: &Path) -> io::Result<BTreeMap<String, Secret>> {
-    let stored: BTreeMap<String, String> = match read_file(path, FileSizeLimit::SETTINGS) {
-        Ok(text) => serde_json::from_slice(&text)
+    let stored: BTreeMap<String, String> = match read_utf8_file(path, FileSizeLimit::SETTINGS) {
+        Ok(text) => serde_json::from_str(&text)
             .map_err(|error| files::error_with_path(path, &error.into()))?,
         Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
         Err(error) => return Err(files::error_with_path(path, &error)),
@@ -119,6 +125,23 @@ pub fn set_credentials(
 /// Why the cluster does not, or that there is no such user.
 pub fn delete_credentials(user: &str, transport: &mut dyn Transport) -> Result<(), String> {
     scram_users::delete_credentials(user, &scram_users::MECHANISMS, transport)
+}
+
+/// Whether a user has one of these passwords for each mechanism. With `may_be_missing`, a mechanism
+/// may also have none.
+pub fn has_only_passwords(
+    image: &MetadataImage,
+    user: &str,
+    passwords: &[&Secret],
+    may_be_missing: bool,
+) -> bool {
+    scram_users::MECHANISMS.into_iter().all(|mechanism| {
+        let stored = image.access.users.get(user).and_then(|all| all.get(&mechanism));
+        let Some((credential, hash)) = stored.zip(mechanism.scram_hash()) else {
+            return may_be_missing;
+        };
+        passwords.iter().any(|password| credential.matches_password(hash, password.reveal()))
+    })
 }
 
 /// The users that have a password or an ACL. `has_acls`: the cluster has an authorizer.

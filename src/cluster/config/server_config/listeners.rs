@@ -109,7 +109,12 @@ fn configure_published(
     }
 
     let map = protocols.as_ref().map(|map| map.value.as_str());
-    let specs = listeners.and_then(|list| parse_listeners(&list.value).ok()).unwrap_or_default();
+    let specs = match &listeners {
+        Some(list) if settings.is_from_set(list) => {
+            parse_listeners(&list.value).unwrap_or_default()
+        }
+        _ => Vec::new(),
+    };
     let mut configured = Vec::new();
     for PublishedListener { name, host, ports } in published {
         let protocol = match listener_protocol(&name, map) {
@@ -174,6 +179,7 @@ fn parse_configured(
             .refuse(list, format!("there is no listener {}: add it to {LISTENERS}", unknown.name));
     }
 
+    let is_from_set = listeners.as_ref().is_some_and(|list| settings.is_from_set(list));
     let mut configured = Vec::new();
     for spec in &own {
         let public = public.iter().find(|one| one.name == spec.name);
@@ -188,7 +194,7 @@ fn parse_configured(
             name: spec.name.clone(),
             protocol,
             listen: Some(listen),
-            has_named_host: !spec.host.is_empty(),
+            has_named_host: is_from_set && !spec.host.is_empty(),
             host: Some(advertised_host(spec, public, listen, is_imported, options)),
             advertised_port: public.map(|public| public.port).filter(|port| *port != spec.port),
             ..ExtraListenerOptions::sasl_ssl(Some(spec.port), spec.port)

@@ -4,6 +4,7 @@ use super::nodes::ClusterNodes;
 use crate::StartMessages;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_net::client_config::read_properties_file;
+use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::path::{Path, PathBuf};
 
@@ -78,6 +79,8 @@ pub struct BrokerSettings {
     /// The names of those without effect that no client misses, such as the number of threads.
     unneeded: Vec<String>,
     refused: Vec<String>,
+    /// The variables of a compose file's brokers that `--set` has changed, with their values.
+    overridden_variables: BTreeMap<String, String>,
     /// The folder of the file, for relative paths in it.
     pub(super) folder: PathBuf,
     /// All nodes of the cluster, if they are known. Otherwise the settings describe only the first.
@@ -137,6 +140,20 @@ impl BrokerSettings {
     /// Describes all nodes of the cluster. Their ids and ports replace those in the settings.
     pub fn set_nodes(&mut self, nodes: ClusterNodes) {
         self.nodes = Some(nodes);
+    }
+
+    /// Names the variables of a compose file's brokers that `--set` has changed, with their values.
+    pub fn set_overridden_variables(&mut self, variables: BTreeMap<String, String>) {
+        self.overridden_variables = variables;
+    }
+
+    /// Whether a setting has its value from `--set`, directly or as a variable. The command of a
+    /// container may have replaced such a variable.
+    pub(super) fn is_from_set(&self, setting: &BrokerSetting) -> bool {
+        let SettingOrigin::Variable(name) = &setting.origin else { return !setting.is_imported() };
+        self.overridden_variables
+            .get(name)
+            .is_some_and(|value| value.trim() == setting.value.trim())
     }
 
     pub(super) fn add_options(&mut self, options: Vec<KeyValueArg>) {
