@@ -17,7 +17,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::records;
 use kafkarium_sim::run::timeline::SimTimeline;
 use kafkarium_sim::world::World;
-use kafkarium_view::ledger::{LedgerTag, TAG_HEADER};
+use kafkarium_workload::ledger::{LedgerTag, TAG_HEADER};
 use std::collections::BTreeSet;
 
 /// The lines after a fault, each tried in a story of its own.

@@ -14,13 +14,13 @@ use kafkarium_command::{
 use kafkarium_net::wall_ms;
 use kafkarium_view::OwnClient;
 use kafkarium_view::cluster_api::Caller;
-use kafkarium_view::inventory::WorkloadInventory;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
 use kafkarium_workload::commands::{
     ConsumerControlAction, WorkloadLauncher, audit_printed_records,
 };
 use kafkarium_workload::consumers::RateLimitedConsumer;
 use kafkarium_workload::demo::DemoScope;
+use kafkarium_workload::inventory::WorkloadInventory;
 use kafkarium_workload::job::{CollectorLimit, ConsumeJobOptions};
 use kafkarium_workload::{DEMO, LoadRecordSource};
 use std::time::Duration;
@@ -30,7 +30,7 @@ use std::time::Duration;
 const SHARE_LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl WorkloadTasks {
-    /// The clients that run now. The first call starts the audit of their records.
+    /// The clients that run now. The first call begins to note their offsets.
     pub fn inventory(&self) -> WorkloadInventory {
         let loads = lock_ignoring_poison(&self.loads);
         let producers = loads
@@ -42,8 +42,13 @@ impl WorkloadTasks {
             .values()
             .filter(|reader| reader.is_running())
             .filter_map(|reader| reader.command.clone());
-        let audit = lock_ignoring_poison(&self.shared.ledger).audit.get_or_insert_default().clone();
-        WorkloadInventory { producers: producers.collect(), consumers: consumers.collect(), audit }
+        let offsets =
+            lock_ignoring_poison(&self.shared.ledger).offsets.get_or_insert_default().clone();
+        WorkloadInventory {
+            producers: producers.collect(),
+            consumers: consumers.collect(),
+            offsets,
+        }
     }
 
     /// The loads and consumers that run.

@@ -5,6 +5,7 @@
 //! simulated cluster).
 
 use super::demo::DemoScope;
+use crate::ledger::Ledger;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::{
@@ -12,7 +13,6 @@ use kafkarium_command::{
     LoadControlAction, ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply, quote_word,
 };
 use kafkarium_view::cluster_api::Caller;
-use kafkarium_view::ledger::Ledger;
 use serde_json::{Value, json};
 
 /// What a command can do to a background consumer, besides injecting a fault.
@@ -88,8 +88,8 @@ pub fn audit_printed_records(
     for record in records {
         let partition = TopicPartition::new(&consume.topic, record.partition);
         ledger.processed.on_processed(group, &partition, [(record.leader_epoch, record.offset)]);
-        if let Some(audit) = &mut ledger.audit {
-            audit.on_read(group, &partition, record.offset, true);
+        if let Some(offsets) = &mut ledger.offsets {
+            offsets.on_read(group, &partition, record.offset, true);
         }
     }
 }

@@ -6,6 +6,8 @@
 //! Not here: the runtime: `tasks/` over TCP, or the clients of a simulated cluster.
 
 use crate::any_consumer::AnyConsumer;
+use crate::ledger::Ledger;
+use crate::ledger::position_tracker::LedgerConsumerPositionTracker;
 use crate::{ClockSpeed, RecordPacer};
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
@@ -13,8 +15,6 @@ use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerErrorKind};
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
-use kafkarium_view::ledger::Ledger;
-use kafkarium_view::ledger::position_tracker::LedgerConsumerPositionTracker;
 use std::fmt::Arguments;
 use std::time::Duration;
 
@@ -232,9 +232,9 @@ impl RateLimitedConsumer {
                 let positions = run.iter().map(|read| (read.leader_epoch, read.record.offset));
                 ledger.processed.on_processed(&self.group, &run[0].partition, positions);
             }
-            if let Some(audit) = &mut ledger.audit {
+            if let Some(offsets) = &mut ledger.offsets {
                 for read in &records {
-                    audit.on_read(&self.group, &read.partition, read.record.offset, false);
+                    offsets.on_read(&self.group, &read.partition, read.record.offset, false);
                 }
             }
 

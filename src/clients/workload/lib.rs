@@ -4,14 +4,14 @@
 //! They are state machines. The simulator drives them, and the crate `tasks` runs them on sockets.
 //! [`job`] has the one job that writes from a source and the one that reads into a sink, with their
 //! outcomes. [`scan`] merges the partitions of a topic for the console's viewer, and [`stall`]
-//! decides when any read gives up. The
-//! [`ledger`](kafkarium_view::ledger) tracks the records of loads.
+//! decides when any read gives up. The [`ledger`] tracks the records of loads, and [`inventory`]
+//! lists what the clients have written and read.
 //!
 //! Invariants: the records in flight are bounded in number and in bytes, so a cluster that is down
 //! does not fill the memory. A load waits for its consumers, so that every record is tracked. While
 //! the cluster is paused nothing is produced, and with a lower speed less.
 //!
-//! Not here: the protocol (`client`), connections (`net`), the fate of records (`ledger`).
+//! Not here: the protocol (`client`), and connections (`net`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
@@ -21,8 +21,10 @@ pub mod commands;
 pub mod consumers;
 pub mod demo;
 mod display_record;
+pub mod inventory;
 pub mod job;
 mod job_outcome;
+pub mod ledger;
 pub mod load;
 mod pacer;
 pub mod scan;

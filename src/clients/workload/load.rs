@@ -7,6 +7,7 @@
 //! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over
 //! TCP, or the clients of a simulated cluster.
 
+use crate::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use crate::{ClockSpeed, LoadRecordSource, RecordPacer, in_flight_limit, producer_options};
 use bytes::Bytes;
 use kafkarium_base::time::Instant;
@@ -17,7 +18,6 @@ use kafkarium_command::limits::RECORD_OVERHEAD_BYTES;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{LoadControlAction, ProduceRecordsCommandArgs};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
 use std::fmt::Arguments;
 use std::time::Duration;

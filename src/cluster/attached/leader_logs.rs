@@ -11,7 +11,7 @@ use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::ClusterPredicateValueSource;
 use kafkarium_observer::observation::Observer;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::ledger::{ExpectedLogTail, Ledger};
+use kafkarium_workload::ledger::{ExpectedLogTail, Ledger};
 use std::collections::BTreeMap;
 
 /// How long the end of a new leader's log is awaited, in milliseconds.

@@ -10,7 +10,7 @@ use kafkarium_engine::io::LogReadError;
 use kafkarium_observer::observation::CommittedLog;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records;
-use kafkarium_view::ledger::{Ledger, LedgerReadPosition};
+use kafkarium_workload::ledger::{Ledger, LedgerReadPosition};
 
 /// The most bytes that a broker reads in one step.
 pub const READ_BYTES_MAX: usize = 4 * 1024 * 1024;

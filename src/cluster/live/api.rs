@@ -16,10 +16,10 @@ use kafkarium_view::cluster_api::{
     Caller, ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage,
     ReportItemSelection, TopicLedger,
 };
-use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::record_access::{
     RecordAccessError, RecordPosition, RecordQuery, RecordToProduce,
 };
+use kafkarium_workload::inventory::ClusterInventory;
 use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -38,7 +38,7 @@ struct LiveClusterApi {
 }
 
 impl LiveCluster {
-    /// The state that a repair may harm. The first call starts the audit of records.
+    /// The state that a repair may harm. The first call begins to note the offsets.
     pub fn inventory(&self) -> ClusterInventory {
         let supervisor = &self.inner;
         let lost = supervisor.count_in_logs(ClusterMetric::Lost).map_or(0, |lost| lost.count);

@@ -11,8 +11,8 @@ use kafkarium_base::config::TopicConfig;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::{BackgroundConsumerSpec, ProduceRecordsCommandArgs};
 use kafkarium_view::incident_model::StandardCheck;
-use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::{Incident, LessonScriptAction};
+use kafkarium_workload::inventory::ClusterInventory;
 use std::time::Duration;
 
 /// The throughput of the applications is measured over this time.
@@ -41,11 +41,12 @@ impl RecordHarm {
         now: &ClusterInventory,
         checks: &[StandardCheck],
     ) -> RecordHarm {
-        let audit = &now.workload.audit;
-        let gone = |state: &ClusterInventory| state.lost + state.workload.audit.deleted_with_topics;
+        let offsets = &now.workload.offsets;
+        let gone =
+            |state: &ClusterInventory| state.lost + state.workload.offsets.deleted_with_topics;
         let deleted = now.log_starts.iter().map(|(partition, log_start)| {
             let earlier_start = before.log_starts.get(partition).copied().unwrap_or(0);
-            audit.count_acked(partition, earlier_start..*log_start)
+            offsets.count_acked(partition, earlier_start..*log_start)
         });
 
         let if_checked = |check, count: u64| if checks.contains(&check) { count } else { 0 };
@@ -108,7 +109,7 @@ fn count_skipped_records(before: &ClusterInventory, now: &ClusterInventory) -> u
             // Records below the log start offset count as deleted instead.
             let first = offsets_before.get(partition).max(now.log_starts.get(partition));
             let passed = first.copied().unwrap_or(0)..*committed;
-            skipped += now.workload.audit.count_unread(group, partition, passed, is_job);
+            skipped += now.workload.offsets.count_unread(group, partition, passed, is_job);
         }
     }
     skipped

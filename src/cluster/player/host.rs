@@ -18,8 +18,8 @@ use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::timeline::{SimTimeline, TimedViolation};
 use kafkarium_sim::world::NodeCounts;
 use kafkarium_view::command_history::ClusterSetup;
-use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
+use kafkarium_workload::inventory::ClusterInventory;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -14,11 +14,11 @@ use kafkarium_command::{
 };
 use kafkarium_view::FaultId;
 use kafkarium_view::incident_model::StandardCheck;
-use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::LessonScriptLine;
 use kafkarium_view::lesson_model::{
     Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonScriptAction,
 };
+use kafkarium_workload::inventory::ClusterInventory;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -172,7 +172,7 @@ impl IncidentPlayer {
     /// # Errors
     /// If the cluster contradicts a line.
     pub fn start(&self, host: &mut dyn LessonHost) -> Result<IncidentBaseline, LessonMismatch> {
-        // Starts the audit of records.
+        // Begins to note the offsets of records.
         host.inventory();
         self.play_block(&self.incident().setup, host)?;
         let injected_at = host.elapsed();

@@ -8,7 +8,7 @@ use kafkarium_command::{
     Acks, Command, ConsumeCommand, ProduceOrStopCommand, ProduceRecordsCommandArgs, quote_word,
 };
 use kafkarium_view::incident_model::StandardCheck;
-use kafkarium_view::inventory::ClusterInventory;
+use kafkarium_workload::inventory::ClusterInventory;
 
 /// A repair that would get an operator dismissed.
 #[derive(Debug, Clone, PartialEq, Eq)]

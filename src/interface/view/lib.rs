@@ -1,5 +1,5 @@
 //! The types that hosts return: an immutable snapshot of the cluster, reports, lessons, and the
-//! ledger of records. The console gets them through [`ConsoleBackend`], and programs through
+//! counts of records. The console gets them through [`ConsoleBackend`], and programs through
 //! `ClusterApi`. `event_buffer.rs` describes the stream of events, and `measured.rs` has the type
 //! of a number that may be a bound, old or unknown.
 //!
@@ -34,7 +34,6 @@ mod forecast;
 mod groups;
 mod health;
 pub mod incident_model;
-pub mod inventory;
 pub mod ledger;
 mod lesson;
 pub mod lesson_model;

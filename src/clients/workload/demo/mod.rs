@@ -10,6 +10,7 @@
 mod placement;
 
 use crate::any_consumer::AnyConsumer;
+use crate::ledger::{LedgerTag, TAG_HEADER};
 use bytes::Bytes;
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{
@@ -31,7 +32,6 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::records::{self, Record};
 use kafkarium_protocol::requests::{TOPIC_RESOURCE, describe_configs_request};
-use kafkarium_view::ledger::{LedgerTag, TAG_HEADER};
 use std::collections::BTreeMap;
 
 /// Its first rate, over all topics.
@@ -352,9 +352,9 @@ fn topic_for_record(number: u64) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ledger::WorkloadId;
     use kafkarium_client::metadata::partition_for_key;
     use kafkarium_protocol::records::BatchBuilder;
-    use kafkarium_view::ledger::WorkloadId;
     use std::collections::BTreeSet;
 
     #[test]

@@ -1,6 +1,6 @@
 //! The host's reports about acknowledged records: which of them can be read, and which are lost.
 //!
-//! Not here: the checks of the records (`view/ledger`).
+//! Not here: the checks of the records (`workload/ledger`).
 
 use kafkarium_view::LedgerView;
 use kafkarium_view::ledger::LedgerReport;

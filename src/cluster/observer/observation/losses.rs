@@ -4,7 +4,7 @@
 //! Invariant: a loss keeps its election while the number of lost records stays the same, whatever
 //! elections follow.
 //!
-//! Not here: finding lost records (`view/ledger`), and the explanation of a loss
+//! Not here: finding lost records (`workload/ledger`), and the explanation of a loss
 //! (`explain/losses`).
 
 use super::ledger::ObservedLedger;

@@ -6,7 +6,7 @@ use super::{BankTransferLeg, ClientContext, SimProcessedRecordId};
 use kafkarium_base::time::Instant;
 use kafkarium_client::ClientEnvironment;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
-use kafkarium_view::ledger::position_tracker::LedgerConsumerPositionTracker;
+use kafkarium_workload::ledger::position_tracker::LedgerConsumerPositionTracker;
 
 /// The longest wait of a fetch, in milliseconds.
 const FETCH_MAX_WAIT_MS: u32 = 500;

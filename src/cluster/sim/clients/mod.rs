@@ -40,7 +40,7 @@ use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_client::{Client, ClientRequestResult};
 use kafkarium_observer::rules::InvariantViolation;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::ledger::Ledger;
+use kafkarium_workload::ledger::Ledger;
 use std::time::Duration;
 
 /// The rule that is broken when a client gets an error that no fault explains.

@@ -12,7 +12,7 @@ use kafkarium_client::producer::{
 use kafkarium_command::Acks;
 use kafkarium_observer::rules::InvariantViolation;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
+use kafkarium_workload::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
 
 /// A client repeats an unanswered request after this time, in milliseconds.

@@ -49,7 +49,8 @@ use kafkarium_faults::{
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId};
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
-use kafkarium_view::ledger::{Ledger, LedgerReport};
+use kafkarium_view::ledger::LedgerReport;
+use kafkarium_workload::ledger::Ledger;
 pub use membership::NodeCounts;
 use names::{event_counter_name, message_name};
 use std::collections::BTreeMap;

@@ -18,18 +18,18 @@ use kafkarium_command::{
 };
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::cluster_api::Caller;
-use kafkarium_view::inventory::{ClusterInventory, WorkloadInventory};
-use kafkarium_view::ledger::WorkloadId;
 use kafkarium_workload::any_consumer::AnyConsumer;
 use kafkarium_workload::commands::{
     ConsumerControlAction, WorkloadLauncher, audit_printed_records,
 };
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::demo::{self, DemoScope};
+use kafkarium_workload::inventory::{ClusterInventory, WorkloadInventory};
 use kafkarium_workload::job::{
     CollectorLimit, ConsumeJob, ConsumeJobOptions, GeneratedRecords, ProduceJob, ProduceJobOptions,
     RecordCollector,
 };
+use kafkarium_workload::ledger::WorkloadId;
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{DEMO, LoadRecordSource};
 use std::time::Duration;
@@ -273,9 +273,9 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
 }
 
 impl SimTimeline {
-    /// The state that a repair may harm. The first call starts the audit of records.
+    /// The state that a repair may harm. The first call begins to note the offsets.
     pub fn inventory(&mut self) -> ClusterInventory {
-        let audit = self.run_mut().world.command_ledger.audit.get_or_insert_default().clone();
+        let offsets = self.run_mut().world.command_ledger.offsets.get_or_insert_default().clone();
         let world = self.world();
         let loads = all_loads(world).map(|(_, load)| load).filter(|load| load.status.is_running);
         let workload = WorkloadInventory {
@@ -285,7 +285,7 @@ impl SimTimeline {
             consumers: group_members(world)
                 .filter_map(|(_, consumer)| consumer.command.clone())
                 .collect(),
-            audit,
+            offsets,
         };
         let faults =
             world.faults.list(&world.links, world.now).into_iter().flat_map(|fault| fault.ids);

@@ -6,6 +6,7 @@
 
 use super::range_set::RangeSet;
 use kafkarium_client::metadata::TopicPartition;
+use kafkarium_view::ledger::ReprocessedByGroup;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -15,9 +16,6 @@ const GROUPS_MAX: usize = 1_000;
 const EPOCHS_MAX: usize = 16;
 /// The most ranges of offsets in one epoch. Transaction markers and compaction leave gaps.
 const RANGES_MAX: usize = 256;
-
-/// For each group, how often it has processed a record again. Reports share it with their ledger.
-pub type ReprocessedByGroup = Arc<BTreeMap<String, u64>>;
 
 /// The processed offsets of a partition, by leader epoch.
 type OffsetsByEpoch = BTreeMap<i32, RangeSet>;

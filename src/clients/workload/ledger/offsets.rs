@@ -25,14 +25,14 @@ struct GroupReads {
 
 /// Acknowledged and processed offsets.
 #[derive(Debug, Clone, Default)]
-pub struct RecordAudit {
+pub struct WorkloadOffsets {
     acked: BTreeMap<TopicPartition, RangeSet>,
     reads: BTreeMap<(String, TopicPartition), GroupReads>,
     /// Acknowledged records of topics that were deleted.
     pub deleted_with_topics: u64,
 }
 
-impl RecordAudit {
+impl WorkloadOffsets {
     pub(super) fn on_acked(&mut self, partition: &TopicPartition, offset: i64) {
         if let (Some(acked), Ok(offset)) =
             (bounded_entry(&mut self.acked, partition.clone()), u64::try_from(offset))
@@ -137,35 +137,35 @@ mod tests {
 
     #[test]
     fn only_acknowledged_records_count_as_unread_or_deleted() {
-        let mut audit = RecordAudit::default();
+        let mut offsets = WorkloadOffsets::default();
         let partition = TopicPartition::new("orders", 0);
         // Offset 3 is the marker of a transaction.
-        [0, 1, 2, 4, 5, 6].into_iter().for_each(|offset| audit.on_acked(&partition, offset));
+        [0, 1, 2, 4, 5, 6].into_iter().for_each(|offset| offsets.on_acked(&partition, offset));
         [(0, false), (1, true), (5, false)].into_iter().for_each(|(offset, is_printed)| {
-            audit.on_read("billing", &partition, offset, is_printed)
+            offsets.on_read("billing", &partition, offset, is_printed)
         });
         let unread =
-            |counts_printed| audit.count_unread("billing", &partition, 0..6, counts_printed);
-        assert_eq!((unread(false), unread(true), audit.count_acked(&partition, 2..5)), (3, 2, 2));
-        audit.on_topic_deleted("orders");
-        assert_eq!((audit.deleted_with_topics, audit.partitions().count()), (6, 0));
+            |counts_printed| offsets.count_unread("billing", &partition, 0..6, counts_printed);
+        assert_eq!((unread(false), unread(true), offsets.count_acked(&partition, 2..5)), (3, 2, 2));
+        offsets.on_topic_deleted("orders");
+        assert_eq!((offsets.deleted_with_topics, offsets.partitions().count()), (6, 0));
     }
 
     #[test]
     fn a_full_audit_stops_growing_and_reports_no_unread_record() {
-        let mut audit = RecordAudit::default();
+        let mut offsets = WorkloadOffsets::default();
         let partition = TopicPartition::new("orders", 0);
         for number in 0..5_000 {
-            audit.on_acked(&partition, 2 * number);
-            audit.on_read("billing", &partition, 2 * number + 1, false);
-            audit.on_read(&format!("group-{number}"), &partition, 0, false);
+            offsets.on_acked(&partition, 2 * number);
+            offsets.on_read("billing", &partition, 2 * number + 1, false);
+            offsets.on_read(&format!("group-{number}"), &partition, 0, false);
         }
         assert_eq!(
-            (audit.acked[&partition].range_count(), audit.reads.len()),
+            (offsets.acked[&partition].range_count(), offsets.reads.len()),
             (RANGES_MAX, SETS_MAX)
         );
         assert_eq!(
-            ["billing", "group-4999"].map(|group| audit.count_unread(
+            ["billing", "group-4999"].map(|group| offsets.count_unread(
                 group,
                 &partition,
                 0..9,

@@ -3,12 +3,12 @@
 //!
 //! Not here: the comparison (`kafkarium_player`).
 
-use crate::FaultId;
-use crate::ledger::RecordAudit;
+use crate::ledger::WorkloadOffsets;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{BackgroundConsumerSpec, PartitionArg, ProduceRecordsCommandArgs};
+use kafkarium_view::FaultId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The background clients that commands have started and that run, and the records of all of them
@@ -18,7 +18,7 @@ pub struct WorkloadInventory {
     /// Each with the number of its acknowledged records.
     pub producers: Vec<(ProduceRecordsCommandArgs, u64)>,
     pub consumers: Vec<BackgroundConsumerSpec>,
-    pub audit: RecordAudit,
+    pub offsets: WorkloadOffsets,
 }
 
 /// The state of a cluster that a repair may harm. Unknown values are missing.
@@ -48,7 +48,7 @@ impl ClusterInventory {
     ) -> ClusterInventory {
         let mut inventory = ClusterInventory { lost, faults, ..ClusterInventory::default() };
 
-        for partition in workload.audit.partitions() {
+        for partition in workload.offsets.partitions() {
             let named =
                 PartitionArg { topic: partition.topic.clone(), partition: partition.partition };
             if let Some(replicas) = cluster.replica_list(ReplicaListKind::Replicas, &named) {
@@ -64,7 +64,7 @@ impl ClusterInventory {
             }
         }
 
-        let mut groups = workload.audit.groups();
+        let mut groups = workload.offsets.groups();
         groups.extend(
             workload
                 .consumers
