@@ -15,6 +15,7 @@ mod attached_routine;
 mod check;
 mod cli;
 mod client_faults;
+mod conditions;
 mod console;
 mod crash_points;
 mod damage;

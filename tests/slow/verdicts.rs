@@ -7,7 +7,7 @@
 use crate::support::live::{execute_err, execute_ok};
 use crate::support::{start_live_cluster, sweep_size};
 use kafkarium_command::parse_line;
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
+use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::io::LogReader;
@@ -162,7 +162,7 @@ fn duplicated_includes_what_the_ledger_has_not_read() {
         let world = timeline.world();
         let duplicated = numbers_on(world, deciding_replicas(world)[0]).len() - 40;
         was_ledger_behind |=
-            world.cluster_metric(ClusterMetric::Duplicated) < Some(duplicated as u64);
+            ClusterMetric::Duplicated.read(world).least() < Some(duplicated as u64);
         assert_value(timeline, "duplicated", duplicated, context);
     });
     assert!(was_ledger_behind);

@@ -6,7 +6,7 @@
 use crate::ledger::WorkloadOffsets;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric, ReplicaListKind};
+use kafkarium_command::predicate::{ClusterFacts, PartitionMetric};
 use kafkarium_command::{BackgroundConsumerSpec, PartitionArg, ProduceRecordsCommandArgs};
 use kafkarium_view::FaultId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ pub struct ClusterInventory {
 impl ClusterInventory {
     /// Reads the values of the partitions and groups that a workload uses.
     pub fn collect(
-        cluster: &dyn ClusterPredicateValueSource,
+        cluster: &dyn ClusterFacts,
         workload: WorkloadInventory,
         faults: BTreeSet<FaultId>,
         lost: u64,
@@ -51,8 +51,8 @@ impl ClusterInventory {
         for partition in workload.offsets.partitions() {
             let named =
                 PartitionArg { topic: partition.topic.clone(), partition: partition.partition };
-            if let Some(replicas) = cluster.replica_list(ReplicaListKind::Replicas, &named) {
-                inventory.replica_counts.insert(partition.clone(), replicas.len());
+            if let Some(facts) = cluster.partition_facts(&named) {
+                inventory.replica_counts.insert(partition.clone(), facts.replicas.len());
             }
             if let Some(config) = cluster.topic_config(&partition.topic) {
                 inventory.configs.insert(partition.topic.clone(), config);

@@ -20,7 +20,7 @@ use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_cluster::execute::{HostIdentity, HostKind, broker_list_reply};
 use kafkarium_cluster::published_incident::MEASUREMENTS;
 use kafkarium_cluster::status::ClusterStatus;
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PredicateResult};
+use kafkarium_command::predicate::{PredicateResult, RecordMetric};
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConfigResourceArg, ConsoleCommand,
     ConsumeCommand, ElectCommand, LinkFaultCommand, ProduceOrStopCommand, Reply,
@@ -325,11 +325,10 @@ impl AttachedCluster {
     /// The result of `expect`: whether a condition holds, once the cluster has returned its data.
     pub fn check_expectation(&self, predicate: &ClusterPredicate) -> PredicateResult {
         let evaluate = || {
-            if predicate.metric_counted_in_logs().is_some_and(ClusterMetric::is_loss) {
+            if predicate.metric_counted_in_logs().is_some_and(RecordMetric::is_loss) {
                 // After an election, the count needs the end of the new leader's log.
-                self.inner.wait_until(RESPONSE_TIMEOUT, |observed| {
-                    observed.observer.why_losses_are_incomplete().is_none()
-                });
+                self.inner
+                    .wait_until(RESPONSE_TIMEOUT, |observed| !observed.observer.awaits_log_end());
             }
             predicate.evaluate_on(&self.inner.lock_state().observer)
         };

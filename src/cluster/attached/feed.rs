@@ -207,6 +207,7 @@ impl PolledClusterEventEmitter {
         self.report_liveness(poller, observer);
 
         observer.set_unlimited_min_isr(poller.remote.has_unlimited_min_isr());
+        observer.set_described_topics(poller.remote.settings.keys());
         let is_correction = std::mem::take(&mut poller.remote.is_metadata_corrected);
         let has_changed = self.report_metadata_if_new(poller, observer, now_ms, is_correction);
         self.report_controller_change(&poller.remote, observer, now_ms);

@@ -8,7 +8,7 @@
 
 use super::remote_state::PolledClusterState;
 use kafkarium_command::PartitionArg;
-use kafkarium_command::predicate::ClusterPredicateValueSource;
+use kafkarium_command::predicate::ClusterFacts;
 use kafkarium_observer::observation::Observer;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_workload::ledger::{ExpectedLogTail, Ledger};

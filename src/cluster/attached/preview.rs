@@ -28,9 +28,7 @@ fn join_partitions(partitions: &[PartitionArg]) -> String {
 
 /// Describes the leader of a partition.
 fn format_leader(partition: &PartitionArg, observer: &Observer) -> String {
-    let leader =
-        kafkarium_command::predicate::ClusterPredicateValueSource::leader(observer, partition)
-            .flatten();
+    let leader = kafkarium_command::predicate::ClusterFacts::leader(observer, partition).flatten();
     match leader {
         Some(leader) => format!("its leader, broker {leader}"),
         None => format!("the leader of {partition}"),

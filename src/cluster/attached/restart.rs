@@ -11,7 +11,7 @@ use super::node_actions::done_on;
 use super::node_command::NodeAction;
 use super::observer_state::AttachedObserverState;
 use kafkarium_base::format::{format_counted_noun, format_thousands};
-use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
+use kafkarium_command::predicate::{ClusterFacts, PartitionMetric};
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_observer::restart_progress::{MEASURED_PARTITIONS_MAX, RestartProgress};

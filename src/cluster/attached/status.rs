@@ -29,8 +29,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> ClusterStatus {
     let is_reachable = connection.last_response_age_ms.is_some()
         && view.brokers.iter().any(|card| !card.state.is_dead());
 
-    let down = observer.down_brokers_without_controller();
-    let counts = StatusPartitionCounts::count(observer, observer.metadata_image(), &down);
+    let counts = StatusPartitionCounts::count(observer);
 
     let mut not_seen = Vec::new();
     for unseen in &connection.missing {

@@ -21,7 +21,7 @@ use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker,
     OutgoingClientRequest,
 };
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
+use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::timeouts::kafka_default_config;
 use kafkarium_observer::observation::{ObservedClusterInfo, Observer};
 use kafkarium_protocol::api::ApiKey;
@@ -561,7 +561,7 @@ fn a_dead_broker_is_out_of_sync_also_if_the_isr_names_it() {
         harness.cluster.down = down.iter().copied().collect();
         harness.cluster.has_failed_over = has_failed_over;
         harness.advance(15_000);
-        harness.observer.cluster_metric(ClusterMetric::UnderReplicated)
+        ClusterMetric::UnderReplicated.read(&harness.observer).least()
     };
 
     assert_eq!(under_replicated(&[], false), Some(0));
@@ -814,7 +814,7 @@ fn without_a_confirmed_controller_a_broker_that_keeps_refusing_connections_leads
     ] {
         let mut harness = PollerHarness::new(cluster, 20);
         let count =
-            |harness: &PollerHarness| harness.observer.cluster_metric(ClusterMetric::Leaderless);
+            |harness: &PollerHarness| ClusterMetric::Leaderless.read(&harness.observer).least();
         harness.advance(30_000);
         assert_eq!(count(&harness), Some(0), "{name}");
 

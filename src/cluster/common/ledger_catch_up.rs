@@ -5,7 +5,7 @@
 //! Not here: lost records (`ack_audit`), and which replica is read (the hosts).
 
 use kafkarium_command::PartitionArg;
-use kafkarium_command::predicate::{ClusterMetric, RecordCount};
+use kafkarium_command::predicate::{Count, RecordMetric};
 use kafkarium_engine::io::LogReadError;
 use kafkarium_observer::observation::CommittedLog;
 use kafkarium_protocol::batch::Batch;
@@ -32,12 +32,14 @@ pub trait CommittedLogReader {
     ) -> Option<Result<Vec<Batch>, LogReadError>>;
 }
 
-/// The value of `duplicated` or `reordered` once `ledger` has read all committed records.
+/// The value of `duplicated` or `reordered` once `ledger` has read all committed records. It
+/// includes `elsewhere`, the number that another ledger has found.
 pub fn count_in_logs(
-    metric: ClusterMetric,
+    metric: RecordMetric,
     mut ledger: Ledger,
+    elsewhere: u64,
     logs: &impl CommittedLogReader,
-) -> RecordCount {
+) -> Count {
     let mut is_complete = true;
     for position in ledger.read_positions() {
         let named = PartitionArg {
@@ -50,14 +52,8 @@ pub fn count_in_logs(
     }
 
     let counts = ledger.counts();
-    RecordCount {
-        count: if metric == ClusterMetric::Reordered {
-            counts.reordered
-        } else {
-            counts.duplicated
-        },
-        lower_bound_reason: (!is_complete).then_some(UNREAD_RECORDS),
-    }
+    let own = if metric == RecordMetric::Reordered { counts.reordered } else { counts.duplicated };
+    Count::Exact(own + elsewhere).at_least_if((!is_complete).then_some(UNREAD_RECORDS))
 }
 
 /// Gives the ledger the committed records after a position. Returns whether it has got all.

@@ -6,9 +6,8 @@
 //! Not here: how a host collects the values (`execute`, `kafkarium_attached`).
 
 use kafkarium_base::format::{format_bytes, format_counted_noun, format_internal_note};
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
+use kafkarium_command::predicate::{ClusterFacts, DownRule, PartitionProblem, down_brokers};
 use kafkarium_command::{Reply, racks};
-use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;
@@ -104,7 +103,7 @@ fn describe_unseen(UnseenPart { part, why, right, grant }: &UnseenPart) -> Strin
 }
 
 /// The number of partitions, and of those with a problem.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct StatusPartitionCounts {
     pub all: u64,
     pub leaderless: u64,
@@ -125,48 +124,30 @@ struct InternalPartitionCounts {
 }
 
 impl StatusPartitionCounts {
-    /// Counts the partitions of a cluster. An ISR that lists a broker that is `down` is incomplete.
-    pub fn count(
-        cluster: &dyn ClusterPredicateValueSource,
-        image: &MetadataImage,
-        down: &[BrokerId],
-    ) -> StatusPartitionCounts {
-        let count = |metric| cluster.cluster_metric(metric).unwrap_or(0);
-        let count_internal = |metric| {
-            cluster
-                .counted_partitions(metric)
-                .iter()
-                .filter(|(topic, _)| is_internal(topic))
-                .count()
-        };
-        let mut internal = InternalPartitionCounts {
-            all: 0,
-            leaderless: count_internal(ClusterMetric::Leaderless),
-            under_replicated: count_internal(ClusterMetric::UnderReplicated),
-        };
+    /// Counts the partitions of a cluster. An ISR that lists a broker that is down is incomplete.
+    pub fn count(cluster: &dyn ClusterFacts) -> StatusPartitionCounts {
+        let down = down_brokers(cluster, DownRule::AtOnce);
+        let mut counts = StatusPartitionCounts::default();
+        let mut in_metadata = 0;
 
-        let mut all: u64 = 0;
-        let mut outdated = 0;
-        for (_, topic, state) in image.partitions() {
-            let is_outdated = kafkarium_observer::observation::has_outdated_isr(state, down);
-            all += 1;
-            outdated += u64::from(is_outdated);
-            if is_internal(&topic.name) {
-                internal.all += 1;
-                internal.under_replicated += usize::from(is_outdated);
+        for partition in cluster.all_partitions() {
+            let is_leaderless = PartitionProblem::Leaderless.affects(&partition, &down);
+            let is_under_replicated = PartitionProblem::UnderReplicated.affects(&partition, &down);
+            counts.all += 1;
+            counts.leaderless += u64::from(is_leaderless);
+            counts.under_replicated += u64::from(is_under_replicated);
+            in_metadata += u64::from(partition.is_under_replicated);
+
+            if is_internal(partition.topic) {
+                counts.internal.all += 1;
+                counts.internal.leaderless += usize::from(is_leaderless);
+                counts.internal.under_replicated += usize::from(is_under_replicated);
             }
         }
 
-        // The image can be older than the counts, and then both have a partition.
-        internal.under_replicated = internal.under_replicated.min(internal.all);
-        let in_metadata = count(ClusterMetric::UnderReplicated);
-        StatusPartitionCounts {
-            all,
-            leaderless: count(ClusterMetric::Leaderless),
-            under_replicated: all.min(in_metadata + outdated),
-            under_replicated_in_metadata: (outdated > 0).then_some(in_metadata),
-            internal,
-        }
+        counts.under_replicated_in_metadata =
+            (in_metadata < counts.under_replicated).then_some(in_metadata);
+        counts
     }
 
     fn describe(self) -> String {

@@ -8,7 +8,7 @@
 use crate::backend::ObserverThread;
 use crate::events::JsonEventEncoder;
 use crate::handle::LiveCluster;
-use kafkarium_command::predicate::ClusterMetric;
+use kafkarium_command::predicate::{LossScope, RecordMetric};
 use kafkarium_command::{Command, ConsumeCommand, DisplayRecord, Reply};
 use kafkarium_net::address::format_host_port;
 use kafkarium_view::assessment::check_readiness;
@@ -41,7 +41,8 @@ impl LiveCluster {
     /// The state that a repair may harm. The first call begins to note the offsets.
     pub fn inventory(&self) -> ClusterInventory {
         let supervisor = &self.inner;
-        let lost = supervisor.count_in_logs(ClusterMetric::Lost).map_or(0, |lost| lost.count);
+        let lost =
+            supervisor.count_in_logs(RecordMetric::Lost(LossScope::All)).least().unwrap_or(0);
 
         // Offsets come first: a record is processed before its offset is committed.
         supervisor.refresh_scoped_snapshots(&ClusterReportScope::default());

@@ -22,11 +22,10 @@ use kafkarium_cluster::execute::{
 use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
 use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::client_faults::ClientRequestCounts;
-use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, PredicateResult, RecordCount,
-};
+use kafkarium_command::predicate::{ClusterFacts, Count, PredicateResult, RecordMetric};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, Reply, RunCommandDuration, resolve_selector,
+    BrokerSelector, ClusterPredicate, Command, Reply, RunCommandDuration, awaits_election,
+    resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
@@ -165,7 +164,7 @@ impl LiveCluster {
             return of
                 .evaluate(Some(self.inner.host.lock_request_counts().sum(&of.client, of.api)));
         }
-        if predicate.metric_counted_in_logs().is_some_and(ClusterMetric::is_loss) {
+        if predicate.metric_counted_in_logs().is_some_and(RecordMetric::is_loss) {
             self.inner.audit_acked_records();
         }
 
@@ -210,34 +209,22 @@ impl ClusterCommandHost for LiveCluster {
 
 impl HostNodes for LiveCluster {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
-        // A role that is elected may be vacant for a moment, so the command waits for it.
-        let is_elected = match selector {
-            BrokerSelector::Controller | BrokerSelector::CoordinatorOf(_) => true,
-            BrokerSelector::LeaderOf(partition) => {
-                self.inner.host.lock_observer().observer.partition_id(partition).is_some()
-            }
-            BrokerSelector::Ids(_)
-            | BrokerSelector::Rack(_)
-            | BrokerSelector::ReplicasOf(..)
-            | BrokerSelector::Nodes
-            | BrokerSelector::Controllers
-            | BrokerSelector::Suspended
-            | BrokerSelector::Killed => false,
-        };
-        let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
-
-        let ids = self.poll_until(timeout, |cluster| {
+        self.poll_until(ELECTION_TIMEOUT, |cluster| {
             match selector {
                 BrokerSelector::Ids(_) => {}
                 // Only snapshots with all groups have the transactional ids.
                 BrokerSelector::CoordinatorOf(_) => cluster.inner.refresh_group_snapshots(None),
                 _ => cluster.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS),
             }
-            let found = cluster.inner.host.lock_observer().observer.resolve_brokers(selector);
+            let observer = &cluster.inner.host.lock_observer().observer;
+            let found = observer.resolve_brokers(selector);
+
+            // The first request of a group creates the topic of its coordinator.
+            let may_come = awaits_election(observer, selector)
+                || (found.is_err() && matches!(selector, BrokerSelector::CoordinatorOf(_)));
             // No election ends while time is paused.
-            Polled { is_done: found.is_ok() || cluster.inner.host.clock.is_paused(), value: found }
-        })?;
-        if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
+            Polled { is_done: !may_come || cluster.inner.host.clock.is_paused(), value: found }
+        })
     }
 
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
@@ -290,18 +277,24 @@ impl HostQueries for LiveCluster {
     fn query_state<T>(
         &mut self,
         scope: &ClusterReportScope,
-        check: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
+        check: impl FnOnce(&dyn ClusterFacts) -> T,
     ) -> T {
         self.inner.refresh_scoped_snapshots(scope);
         check(&self.inner.host.lock_observer().observer)
     }
 
     fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        let from_logs = predicate.evaluate_on_logs(|metric| self.inner.count_in_logs(metric));
-        from_logs.unwrap_or_else(|| self.evaluate_cached(predicate))
+        let Some(metric) = predicate.metric_counted_in_logs() else {
+            return self.evaluate_cached(predicate);
+        };
+
+        let count = self.inner.count_in_logs(metric);
+        self.query_state(&ClusterReportScope::BROKERS, |cluster| {
+            predicate.evaluate_with_logs(cluster, count)
+        })
     }
 
-    fn count_in_logs(&mut self, metric: ClusterMetric) -> Option<RecordCount> {
+    fn count_in_logs(&mut self, metric: RecordMetric) -> Count {
         self.inner.count_in_logs(metric)
     }
 

@@ -12,7 +12,7 @@ use crate::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_cluster::ack_audit::{CheckedLosses, CorruptedBatches, DiskLogs};
 use kafkarium_cluster::ledger_catch_up::{self, CommittedLogReader, READ_BYTES_MAX};
 use kafkarium_command::PartitionArg;
-use kafkarium_command::predicate::{ClusterMetric, RecordCount};
+use kafkarium_command::predicate::{Count, RecordMetric};
 use kafkarium_engine::io::{LogReadError, LogReader};
 use kafkarium_engine::log::StoredLog;
 use kafkarium_observer::observation::CommittedLog;
@@ -58,16 +58,16 @@ impl ClosedDisk {
 
 impl Supervisor {
     /// See `HostQueries::count_in_logs`.
-    pub(super) fn count_in_logs(&self, metric: ClusterMetric) -> Option<RecordCount> {
-        if metric.is_loss() {
+    pub(super) fn count_in_logs(&self, metric: RecordMetric) -> Count {
+        if let RecordMetric::Lost(scope) = metric {
             let losses = self.check_losses();
             let image = Arc::clone(self.host.lock_observer().observer.metadata_image());
-            return losses.count(metric, self.ledger_report(&image).as_ref());
+            return losses.count(scope, self.ledger_report(&image).as_ref());
         }
 
         let ledger = self.workload.with_ledger(|ledger| ledger.clone());
         if ledger.is_empty() {
-            return None;
+            return metric.to_count(None);
         }
 
         let partitions = ReportItemSelection::All;
@@ -76,7 +76,7 @@ impl Supervisor {
             ..ClusterReportScope::BROKERS
         });
         let logs = LiveLogReader { supervisor: self, deadline: Instant::now() + AUDIT_TIMEOUT };
-        Some(ledger_catch_up::count_in_logs(metric, ledger, &logs))
+        ledger_catch_up::count_in_logs(metric, ledger, 0, &logs)
     }
 
     /// Checks all acknowledged records, also those of partitions whose leaders do not answer.

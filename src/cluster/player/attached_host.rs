@@ -8,7 +8,7 @@ use crate::{LessonHost, is_same_output};
 use kafkarium_attached::{AttachedCluster, LessonRefusal, NodeCommand, unsupported_reason};
 use kafkarium_cluster::status::ClusterStatus;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PredicateResult,
+    ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PredicateResult,
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{
@@ -210,14 +210,11 @@ fn with_attached_timeouts(mut command: Command) -> Command {
 /// Whether a condition expects a certain number of partitions with a problem, which other topics
 /// would change.
 fn is_exact_partition_count(predicate: &ClusterPredicate) -> bool {
-    matches!(
-        predicate,
-        ClusterPredicate::ClusterMetric {
-            count: ClusterMetric::UnderReplicated | ClusterMetric::Leaderless,
-            comparison: ComparisonOp::Equal,
-            value: 1..
-        }
-    )
+    predicate.partition_problem().is_some()
+        && matches!(
+            predicate,
+            ClusterPredicate::ClusterMetric { comparison: ComparisonOp::Equal, value: 1.., .. }
+        )
 }
 
 /// Turns a condition on an exact, positive number of records into one on any positive number.

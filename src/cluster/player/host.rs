@@ -18,7 +18,9 @@ use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::timeline::{SimTimeline, TimedViolation};
 use kafkarium_sim::world::NodeCounts;
 use kafkarium_view::command_history::ClusterSetup;
-use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
+use kafkarium_view::lesson_model::{
+    Lesson, LessonSceneElement, LessonScriptAction, LessonScriptLine, LessonTextSpan,
+};
 use kafkarium_workload::inventory::ClusterInventory;
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,17 +117,26 @@ fn interactive_run(lesson: &Lesson) -> SimRun {
     })
 }
 
-/// Whether a command of the lesson reports what only the observer knows. The console always has
-/// one, but it makes a run slower.
+/// Whether a command or a claim of the lesson needs what only the observer knows. The console always
+/// has one, but it makes a run slower.
 fn needs_observer(lesson: &Lesson) -> bool {
-    lesson.all_commands().any(|command| {
-        matches!(
-            command,
-            Command::Status(_)
-                | Command::Broker(BrokerCommand::Metrics)
-                | Command::Console(ConsoleCommand::Xray { .. })
-        )
-    })
+    let is_observed = |command: &Command| match command {
+        Command::Status(_)
+        | Command::Broker(BrokerCommand::Metrics)
+        | Command::Console(ConsoleCommand::Xray { .. }) => true,
+        Command::Wait { predicate, .. } | Command::Expect { predicate } => {
+            predicate.needs_observer()
+        }
+        _ => false,
+    };
+    let has_observed_claim = |part: &LessonSceneElement| {
+        let LessonSceneElement::Text(paragraph) = part else { return false };
+        let mut spans = paragraph.spans.iter();
+        spans.any(|span| matches!(span, LessonTextSpan::Claim(claim, _) if claim.needs_observer()))
+    };
+
+    lesson.all_commands().any(is_observed)
+        || lesson.scenes.iter().flat_map(|scene| &scene.parts).any(has_observed_claim)
 }
 
 /// The first line of a lesson that works on real brokers but never on a simulated cluster, with

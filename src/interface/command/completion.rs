@@ -371,6 +371,10 @@ fn condition_candidates(
         ["reads" | "writes", _] => words(&["=", "!="]),
         ["reads" | "writes", _, _] => names.group_candidates(typed),
 
+        ["lost"] => words(&[&COMPARISONS[..], &["in"]].concat()),
+        ["lost", "in"] | ["outage"] => names.topic_candidates(typed),
+        ["lost", "in", _] | ["outage", _] => words(&COMPARISONS),
+
         ["requests"] => Vec::new(),
         ["requests", _] => injectable_apis().map(|api| plain_candidate(api.name())).collect(),
         ["requests", _, _] => words(&COMPARISONS),

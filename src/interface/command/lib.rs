@@ -110,7 +110,9 @@ pub use records::{
 pub use reply::{ConsoleCommandOutcome, PartialResult, Reply};
 pub use reply_data::ReplyData;
 pub use security::{CertCommand, UserLoginFaultCommand};
-pub use selector_resolution::{CoordinatorLookup, choose_coordinator, resolve_selector};
+pub use selector_resolution::{
+    CoordinatorLookup, awaits_election, resolve_brokers, resolve_selector,
+};
 pub use subcommands::{
     ApiMessageSelector, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
     ConfigResourceArg, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection, ElectCommand,

@@ -140,7 +140,14 @@ pub const CONDITIONS: &[(&str, &str)] = &[
         "under-replicated = 0",
         "partitions with a replica that is not in sync, or that has been down for two session timeouts",
     ),
+    ("under-min-isr = 0", "partitions with fewer in-sync replicas than `min.insync.replicas`"),
     ("leaderless = 0", "partitions without a leader"),
+    ("offline = 0", "the same, in Kafka's word"),
+    (
+        "outage orders < 2s",
+        "the longest time so far in which a partition of the topic accepted no write with \
+         `acks=all`; unknown on an attached cluster",
+    ),
     ("faults = 0", "active faults"),
     ("quorum-epoch > 1", "the epoch of the metadata quorum, which rises with each election"),
     (
@@ -158,6 +165,7 @@ pub const CONDITIONS: &[(&str, &str)] = &[
          --max-in-flight`",
     ),
     ("lost = 0", "acknowledged records of all producers that are lost"),
+    ("lost in orders = 0", "those of one topic"),
     ("lost-acks-1 > 0", "lost records of this program's own producers with `acks=1`"),
     ("lost-acks-all = 0", "the same with `acks=all`"),
     (

@@ -2,8 +2,8 @@
 
 use super::access::{AclChangeArgs, AclOperations, AclResource, QuotaTarget};
 use super::predicate::{
-    ClusterMetric, ComparisonOp, GroupMetric, PartitionMetric, PipelinePredicateDirection,
-    PredicateGroupState, ReplicaListKind,
+    ClusterMetric, ComparisonOp, GroupMetric, NamedMetric, PartitionMetric,
+    PipelinePredicateDirection, PredicateGroupState, ReplicaListKind,
 };
 use super::tests::ids;
 use super::values::{
@@ -101,6 +101,7 @@ fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
         Just(PredicateGroupState::Rebalancing),
         Just(PredicateGroupState::Stable)
     ];
+    let named = proptest::sample::select(vec![NamedMetric::LostIn, NamedMetric::Outage]);
     let count =
         proptest::sample::select(ClusterMetric::NAMES.to_vec()).prop_map(|(_, count)| count);
     prop_oneof![
@@ -158,6 +159,14 @@ fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
                 negated,
                 names: names.into_iter().filter(|name| name != "none").collect()
             }),
+        (named, any_name(), any_comparison(), 0..1_u64 << 40).prop_map(
+            |(metric, name, comparison, value)| ClusterPredicate::NamedMetric {
+                metric,
+                name,
+                comparison,
+                value
+            }
+        ),
         (count, any_comparison(), any::<u64>()).prop_map(|(count, comparison, value)| {
             ClusterPredicate::ClusterMetric { count, comparison, value }
         }),

@@ -1,10 +1,10 @@
-//! Resolves a [`BrokerSelector`] to broker ids, from what a host knows when the command runs.
+//! Resolves a [`BrokerSelector`] to broker ids, from the facts of a cluster.
 //!
 //! Not here: the syntax of selectors (`broker_selector.rs`).
 
 use crate::broker_selector::{BrokerSelector, ReplicaSelector};
 use crate::client_faults::{ClientFaultCommand, FailRequestsArgs};
-use crate::predicate::{ClusterPredicateValueSource, ReplicaListKind};
+use crate::predicate::{ClusterFacts, NodeActivity};
 use crate::values::{LinkSelector, PartitionArg};
 use crate::{
     Command, ConfigCommand, ConfigResourceArg, DropMessageCommand, LinkFaultCommand,
@@ -24,15 +24,78 @@ pub enum CoordinatorLookup {
     Known(BrokerId),
 }
 
-/// The broker that `coordinator of NAME` means. A name is that of a group, unless only a
-/// transaction coordinator knows it.
+/// The brokers that a selector means now; at least one.
 ///
 /// # Errors
-/// If there is no such coordinator, or only a missing leader could say which kind of name it is.
-pub fn choose_coordinator(
+/// A message if there is none, or if an id is unknown.
+pub fn resolve_brokers(
+    cluster: &dyn ClusterFacts,
+    selector: &BrokerSelector,
+) -> Result<Vec<BrokerId>, String> {
+    let ids = match selector {
+        BrokerSelector::Ids(ids) => {
+            let nodes = cluster.node_facts();
+            if let Some(unknown) = ids.iter().find(|id| nodes.iter().all(|node| node.id != **id)) {
+                return Err(format!("there is no broker {unknown}"));
+            }
+            ids.clone()
+        }
+        BrokerSelector::LeaderOf(partition) => match cluster.leader(partition) {
+            Some(Some(leader)) => vec![leader],
+            Some(None) => return Err(format!("{partition} has no leader")),
+            None => return Err(format!("there is no partition {partition}")),
+        },
+        BrokerSelector::ReplicasOf(replicas, partition) => replicas.select(partition, cluster)?,
+        BrokerSelector::Controller => {
+            vec![cluster.controller().ok_or("there is no controller now")?]
+        }
+        BrokerSelector::Controllers => cluster.voters(),
+        BrokerSelector::CoordinatorOf(name) => {
+            vec![choose_coordinator(name, cluster.look_up_coordinators(name))?]
+        }
+
+        BrokerSelector::Rack(rack) => {
+            rack.select(cluster.node_facts().iter().map(|node| (node.id, node.rack)))?
+        }
+        BrokerSelector::Nodes => cluster.node_facts().iter().map(|node| node.id).collect(),
+        BrokerSelector::Suspended => nodes_with(cluster, NodeActivity::Suspended),
+        BrokerSelector::Killed => nodes_with(cluster, NodeActivity::Ended),
+    };
+
+    match selector {
+        _ if !ids.is_empty() => Ok(ids),
+        BrokerSelector::Suspended => Err("no broker is suspended".to_owned()),
+        BrokerSelector::Killed => Err("no broker is down".to_owned()),
+        _ => Err("there is no such broker now".to_owned()),
+    }
+}
+
+/// Whether a selector means a leader, controller or coordinator that is yet to be elected. A
+/// command waits for that election.
+pub fn awaits_election(cluster: &dyn ClusterFacts, selector: &BrokerSelector) -> bool {
+    match selector {
+        BrokerSelector::Controller => cluster.controller().is_none(),
+        BrokerSelector::LeaderOf(partition) => cluster.leader(partition) == Some(None),
+        BrokerSelector::CoordinatorOf(name) => {
+            let lookups = cluster.look_up_coordinators(name);
+            choose_coordinator(name, lookups).is_err()
+                && lookups.contains(&CoordinatorLookup::NoLeader)
+        }
+        _ => false,
+    }
+}
+
+fn nodes_with(cluster: &dyn ClusterFacts, activity: NodeActivity) -> Vec<BrokerId> {
+    let nodes = cluster.node_facts().into_iter();
+    nodes.filter(|node| node.activity == activity).map(|node| node.id).collect()
+}
+
+/// The broker that `coordinator of NAME` means. A name is that of a group, unless only a
+/// transaction coordinator knows it. It fails if there is no such coordinator, or only a missing
+/// leader could say which kind of name it is.
+fn choose_coordinator(
     name: &str,
-    group: CoordinatorLookup,
-    transaction: CoordinatorLookup,
+    [group, transaction]: [CoordinatorLookup; 2],
 ) -> Result<BrokerId, String> {
     use CoordinatorLookup::{Known, NoTopic, Unknown};
     match (group, transaction) {
@@ -44,36 +107,28 @@ pub fn choose_coordinator(
 }
 
 impl ReplicaSelector {
-    /// Returns the brokers that the selector means now.
-    ///
-    /// # Errors
-    /// If there is no such partition or replica.
-    pub fn select(
+    /// Returns the brokers that the selector means now, or an error if there is no such partition
+    /// or replica.
+    fn select(
         self,
         partition: &PartitionArg,
-        cluster: &dyn ClusterPredicateValueSource,
+        cluster: &dyn ClusterFacts,
     ) -> Result<Vec<BrokerId>, String> {
-        let list = |kind| {
-            cluster
-                .replica_list(kind, partition)
-                .ok_or_else(|| format!("there is no partition {partition}"))
-        };
-        let replicas = list(ReplicaListKind::Replicas)?;
-        let isr = list(ReplicaListKind::Isr)?;
-        let leader = cluster.leader(partition).flatten();
-        let followers = replicas.iter().copied().filter(|id| Some(*id) != leader);
+        let facts = cluster
+            .partition_facts(partition)
+            .ok_or_else(|| format!("there is no partition {partition}"))?;
+        let followers = facts.replicas.iter().copied().filter(|id| Some(*id) != facts.leader);
 
         let ids = match self {
             ReplicaSelector::Follower => {
-                let down = cluster.select_brokers(&BrokerSelector::Killed).unwrap_or_default();
-                Vec::from_iter(
-                    followers.filter(|id| !down.contains(id)).min_by_key(|id| !isr.contains(id)),
-                )
+                let down = nodes_with(cluster, NodeActivity::Ended);
+                let running = followers.filter(|id| !down.contains(id));
+                Vec::from_iter(running.min_by_key(|id| !facts.isr.contains(id)))
             }
             ReplicaSelector::Followers => followers.collect(),
-            ReplicaSelector::MetadataLeader => Vec::from_iter(cluster.metadata_leader(partition)),
+            ReplicaSelector::MetadataLeader => Vec::from_iter(facts.metadata_leader),
             ReplicaSelector::Position(position) => {
-                Vec::from_iter(replicas.get(position.get() - 1).copied())
+                Vec::from_iter(facts.replicas.get(position.get() - 1).copied())
             }
         };
 

@@ -1,9 +1,9 @@
 //! The language as a table: lines and what they mean, and invalid lines with their errors.
 
 use super::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, ComparisonOp, GroupPredicateValues,
-    PartitionMetric, PipelinePredicateDirection, PredicateGroupState, PredicateResult,
-    ReplicaListKind, ShareRecordCounts,
+    ClusterFacts, ClusterMetric, ComparisonOp, Count, GroupPredicateValues, LossScope,
+    NodeActivity, NodeFacts, PartitionFacts, PartitionMetric, PipelinePredicateDirection,
+    PredicateGroupState, PredicateResult, RecordMetric, ReplicaListKind, ShareRecordCounts,
 };
 use super::values::{
     ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, LinkSelector, Percentage, RateTimeUnit,
@@ -154,15 +154,64 @@ fn predicates_of_every_kind() {
 #[test]
 fn predicate_results_name_the_observed_value() {
     struct FakeCluster;
-    impl ClusterPredicateValueSource for FakeCluster {
-        fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-            (partition == &orders(0)).then_some(None)
+    impl ClusterFacts for FakeCluster {
+        fn session_timeout_ms(&self) -> u64 {
+            1_000
         }
-        fn controller(&self) -> Option<Option<BrokerId>> {
-            Some(Some(BrokerId(1)))
+        fn node_facts(&self) -> Vec<NodeFacts<'_>> {
+            let node = |(id, activity, down_for_ms)| NodeFacts {
+                id: BrokerId(id),
+                rack: None,
+                activity,
+                down_for_ms,
+                is_only_listed: false,
+            };
+            [(1, NodeActivity::Responsive, 0), (3, NodeActivity::Ended, 2_000)].map(node).into()
         }
-        fn replica_list(&self, _: ReplicaListKind, _: &PartitionArg) -> Option<Vec<BrokerId>> {
-            Some(ids(&[3, 1]))
+        fn alive_count(&self) -> usize {
+            2
+        }
+        fn voters(&self) -> Vec<BrokerId> {
+            ids(&[1])
+        }
+        fn controller(&self) -> Option<BrokerId> {
+            Some(BrokerId(1))
+        }
+        fn quorum_epoch(&self) -> Option<i32> {
+            None
+        }
+        fn look_up_coordinators(&self, _: &str) -> [CoordinatorLookup; 2] {
+            [CoordinatorLookup::NoTopic; 2]
+        }
+        fn fault_count(&self) -> usize {
+            0
+        }
+        fn partition_facts(&self, partition: &PartitionArg) -> Option<PartitionFacts<'_>> {
+            self.all_partitions().next().filter(|one| {
+                (one.topic, one.number) == (partition.topic.as_str(), partition.partition)
+            })
+        }
+        fn all_partitions(&self) -> Box<dyn Iterator<Item = PartitionFacts<'_>> + '_> {
+            Box::new(std::iter::once(PartitionFacts {
+                topic: "orders",
+                number: 0,
+                leader: None,
+                metadata_leader: Some(BrokerId(3)),
+                replicas: &[BrokerId(3), BrokerId(1)],
+                isr: &[BrokerId(3), BrokerId(1)],
+                elr: &[],
+                is_under_replicated: false,
+                min_isr: Some(2),
+            }))
+        }
+        fn topic_config(&self, _: &str) -> Option<kafkarium_base::config::TopicConfig> {
+            None
+        }
+        fn longest_outage_ms(&self, _: &str) -> Count {
+            Count::Exact(1_500)
+        }
+        fn reprocessed_records(&self, _: &str) -> Option<u64> {
+            None
         }
         fn partition_metric(
             &self,
@@ -172,8 +221,9 @@ fn predicate_results_name_the_observed_value() {
         ) -> Option<i64> {
             Some(if on.is_some() { 9 } else { 4 })
         }
-        fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
-            (count == ClusterMetric::Alive).then_some(2)
+        fn record_count(&self, metric: RecordMetric) -> Count {
+            let is_of_orders = metric == RecordMetric::Lost(LossScope::Topic("orders"));
+            if is_of_orders { Count::Exact(4) } else { Count::unknown("no load has run") }
         }
         fn group_metrics(&self, group: &str) -> Option<GroupPredicateValues> {
             let phase = PredicateGroupState::Rebalancing;
@@ -219,7 +269,18 @@ fn predicate_results_name_the_observed_value() {
         ("log-end orders-0 on 2 = 9", true, "log-end orders-0 on 2 is 9"),
         ("log-start orders-0 on 2 = 4", false, "log-start orders-0 on 2 is 9"),
         ("alive < 3", true, "alive is 2"),
-        ("lost = 0", false, "lost is not known"),
+        ("lost = 0", false, "lost is not known: no load has run"),
+        ("lost in orders > 3", true, "lost in orders is 4"),
+        (
+            "lost in order != 1",
+            false,
+            "lost in order is not known: there is no such topic, only orders",
+        ),
+        ("outage orders < 2s", true, "outage orders is 1.5 s"),
+        ("outage orders < 1s500ms", false, "outage orders is 1.5 s"),
+        ("offline = 0", false, "offline is 1"),
+        ("under-replicated = 0", false, "under-replicated is 1"),
+        ("under-min-isr = 1", true, "under-min-isr is 1"),
         ("members app = 2", true, "members app is 2"),
         ("generation app > 7", false, "generation app is 7"),
         ("available app > 2", true, "available app is 3"),

@@ -5,6 +5,7 @@
 use crate::LedgerView;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
+use kafkarium_command::predicate::{Count, LossScope, RecordMetric};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -51,18 +52,59 @@ impl OwnLosses {
     }
 }
 
-/// The lost records of this program's producers with an `acks`, by the ledger or by the audit of
-/// the brokers, whichever has found more. `None` if neither has a count.
-pub fn lost_with_acks(
-    acks: Acks,
+/// How many lost records the two checks have found; `None` where one has no count. The ledger reads
+/// the records of this program's loads as a consumer. The audit compares the acknowledged batches
+/// of all producers with the logs.
+#[derive(Debug, Clone, Copy)]
+pub struct LossEvidence {
+    pub in_ledger: Option<u64>,
+    pub audited: Option<u64>,
+    /// The audit has just decided every acknowledged batch.
+    pub is_audit_conclusive: bool,
+}
+
+impl LossEvidence {
+    /// From the last reports of both, either of which may be the newer.
+    pub fn of_reports(
+        scope: LossScope,
+        ledger: Option<&LedgerReport>,
+        audit: Option<&LedgerReport>,
+    ) -> LossEvidence {
+        let audited = audit.and_then(|audit| match scope {
+            LossScope::All => Some(audit.counts.lost),
+            LossScope::Acks(Acks::None) => None,
+            LossScope::Acks(acks) => Some(audit.own_losses?.with_acks(acks)),
+            LossScope::Topic(topic) => Some(audit.lost_by_topic.get(topic).copied().unwrap_or(0)),
+        });
+        let in_ledger = ledger.and_then(|ledger| ledger.lost_in(scope));
+        LossEvidence { in_ledger, audited, is_audit_conclusive: false }
+    }
+
+    /// The number of lost records: the higher of the two. But the ledger's reader is behind the
+    /// logs, so it does not overrule a conclusive audit.
+    pub fn lost(self) -> Option<u64> {
+        if self.is_audit_conclusive {
+            self.audited.or(self.in_ledger)
+        } else {
+            self.audited.max(self.in_ledger)
+        }
+    }
+}
+
+/// A number of records by the last reports of the ledger and of the audit.
+pub fn count_records(
+    metric: RecordMetric,
     ledger: Option<&LedgerReport>,
     audit: Option<&LedgerReport>,
-) -> Option<u64> {
-    let audited = match acks {
-        Acks::None => None,
-        _ => audit.and_then(|audit| audit.own_losses).map(|losses| losses.with_acks(acks)),
-    };
-    ledger.map(|ledger| ledger.lost_with(acks)).max(audited)
+) -> Count {
+    let counts = ledger.map(|ledger| ledger.counts);
+    metric.to_count(match metric {
+        RecordMetric::Acked => counts.map(|counts| counts.acked),
+        RecordMetric::Readable => counts.map(|counts| counts.readable),
+        RecordMetric::Duplicated => counts.map(|counts| counts.duplicated),
+        RecordMetric::Reordered => counts.map(|counts| counts.reordered),
+        RecordMetric::Lost(scope) => LossEvidence::of_reports(scope, ledger, audit).lost(),
+    })
 }
 
 /// The counts of the ledger, and the losses.
@@ -103,6 +145,19 @@ impl LedgerReport {
             Acks::None => self.counts.unacked_sent.saturating_sub(self.counts.unacked_found),
             Acks::Leader => self.lost_with_acks_1,
             Acks::All => self.counts.lost.saturating_sub(self.lost_with_acks_1),
+        }
+    }
+
+    /// The lost records that a ledger has found; `None` for a topic in which it has read none of
+    /// its records.
+    pub fn lost_in(&self, scope: LossScope) -> Option<u64> {
+        match scope {
+            LossScope::All => Some(self.counts.lost),
+            LossScope::Acks(acks) => Some(self.lost_with(acks)),
+            LossScope::Topic(topic) => {
+                let is_read = self.readable_in.keys().any(|partition| partition.topic == topic);
+                self.lost_by_topic.get(topic).copied().or(is_read.then_some(0))
+            }
         }
     }
 

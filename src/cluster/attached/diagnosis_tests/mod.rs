@@ -9,7 +9,7 @@ mod lasting;
 mod silence;
 
 use consoles::{ConsoleAnswer, ObservedSimulation};
-use kafkarium_command::predicate::ClusterPredicateValueSource;
+use kafkarium_command::predicate::ClusterFacts;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionName};
 
@@ -149,8 +149,7 @@ fn assert_all_right(wrong: impl Iterator<Item = Option<String>>) {
 fn replicated_partition() -> (ObservedSimulation, [BrokerId; 3]) {
     let mut simulation = ObservedSimulation::new(7, false);
     simulation.run_for(1_000);
-    let controller =
-        simulation.timeline.world().controller().flatten().expect("a controller is elected");
+    let controller = simulation.timeline.world().controller().expect("a controller is elected");
     let [leader, follower] = [1, 2].map(|step| BrokerId((controller.0 + step - 1) % 3 + 1));
     simulation.execute(&format!(
         "topic create orders --assignment {leader}:{follower}:{controller}

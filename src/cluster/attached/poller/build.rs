@@ -218,6 +218,13 @@ impl ClusterPoller {
         let known =
             self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
         let mut topics: Vec<String> = known.cloned().chain(self.topics_in_view()).collect();
+        if self.is_awaited_by_predicate(PollKind::TopicConfigs) {
+            // `under-min-isr` needs the setting of every topic with an incomplete ISR.
+            let partitions = self.remote.image.partitions();
+            let short = partitions.filter(|(_, _, state)| state.is_under_replicated());
+            topics.splice(..0, short.map(|(_, topic, _)| topic.name.clone()));
+        }
+
         let mut unique = BTreeSet::new();
         topics.retain(|name| unique.insert(name.clone()));
         topics.truncate(DETAILS_MAX);

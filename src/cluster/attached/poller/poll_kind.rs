@@ -4,7 +4,7 @@
 //! Not here: when and to which broker they are sent (`poller`).
 
 use kafkarium_command::ClusterPredicate;
-use kafkarium_command::predicate::{ClusterMetric, GroupMetric, PartitionMetric};
+use kafkarium_command::predicate::{ClusterMetric, GroupMetric, PartitionMetric, RecordMetric};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::AttachedClusterDataKind;
 
@@ -158,19 +158,14 @@ impl PollKind {
         match self {
             PollKind::Metadata | PollKind::MetadataInView => {
                 predicate.partition().is_some()
-                    || count.is_some_and(ClusterMetric::is_loss)
+                    || predicate.partition_problem().is_some()
+                    || predicate.metric_counted_in_logs().is_some_and(RecordMetric::is_loss)
                     || matches!(predicate, ClusterPredicate::Controller { .. })
-                    || matches!(
-                        count,
-                        Some(
-                            ClusterMetric::Alive
-                                | ClusterMetric::UnderReplicated
-                                | ClusterMetric::Leaderless
-                        )
-                    )
+                    || count == Some(ClusterMetric::Alive)
             }
             PollKind::Probe(_) => count == Some(ClusterMetric::Alive),
             PollKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
+            PollKind::TopicConfigs => count == Some(ClusterMetric::UnderMinIsr),
             PollKind::Quorum(_) => {
                 matches!(predicate, ClusterPredicate::Controller { .. })
                     || count == Some(ClusterMetric::QuorumEpoch)
@@ -193,8 +188,7 @@ impl PollKind {
             | PollKind::StreamsGroups(_)
             | PollKind::ShareStartOffsets(_)
             | PollKind::CommittedOffsets(_) => predicate.group().is_some(),
-            PollKind::TopicConfigs
-            | PollKind::BrokerConfigs
+            PollKind::BrokerConfigs
             | PollKind::LogDirs(_)
             | PollKind::Quotas
             | PollKind::LastStableOffsets(_)

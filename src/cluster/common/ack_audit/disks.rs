@@ -9,16 +9,16 @@
 
 use super::{
     AckAudit, AckAuditPass, AckedBatchStatus, BatchOffsetsAndChecksum, CompactedTopics,
-    DamagedOffsets, LeaderAckAuditReply, PartitionAckAudit, count_records,
+    DamagedOffsets, LeaderAckAuditReply, PartitionAckAudit,
 };
 use kafkarium_base::config::ClusterConfig;
-use kafkarium_command::predicate::{ClusterMetric, RecordCount};
+use kafkarium_command::predicate::{Count, LossScope, RecordMetric};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::cluster_api::TopicLedger;
-use kafkarium_view::ledger::{LedgerReport, OwnLosses};
+use kafkarium_view::ledger::{LedgerReport, LossEvidence, OwnLosses};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Why a count of records is a lower bound.
@@ -148,8 +148,8 @@ pub struct CheckedLosses {
     pub topics: Vec<TopicLedger>,
     /// `None` if no producer of this program has an acknowledged record.
     own: Option<OwnLosses>,
-    /// The records that only a disk which cannot be read may have.
-    unknown: u64,
+    /// The topics with records that only a disk which cannot be read may have.
+    unreadable_topics: BTreeSet<String>,
     own_unknown: OwnLosses,
     /// A loss reaches back to batches that the audit no longer has.
     has_older_losses: bool,
@@ -158,38 +158,30 @@ pub struct CheckedLosses {
 }
 
 impl CheckedLosses {
-    /// The value of `lost`, `lost-acks-1` or `lost-acks-all`; `None` if nothing was acknowledged.
-    ///
-    /// The `ledger` may know of losses that the audit has missed, but its reader is behind the
-    /// logs. So it counts only if the audit has gaps.
-    pub fn count(
-        &self,
-        metric: ClusterMetric,
-        ledger: Option<&LedgerReport>,
-    ) -> Option<RecordCount> {
-        let (audited, unknown, in_ledger) = match metric {
-            ClusterMetric::LostWithAcks(acks) => (
-                self.own.map(|own| own.with_acks(acks)),
-                self.own_unknown.with_acks(acks),
-                ledger.map(|ledger| ledger.lost_with(acks)),
-            ),
-            _ => (
+    /// The number of lost records. The `ledger` may know of losses that the audit has missed.
+    pub fn count(&self, scope: LossScope, ledger: Option<&LedgerReport>) -> Count {
+        let (audited, has_unknown) = match scope {
+            LossScope::All => (
                 self.topics.iter().map(|topic| topic.lost).reduce(u64::saturating_add),
-                self.unknown,
-                ledger.map(|ledger| ledger.counts.lost),
+                !self.unreadable_topics.is_empty(),
+            ),
+            LossScope::Acks(acks) => {
+                (self.own.map(|own| own.with_acks(acks)), self.own_unknown.with_acks(acks) > 0)
+            }
+            LossScope::Topic(name) => (
+                self.topics.iter().find(|topic| topic.topic == name).map(|topic| topic.lost),
+                self.unreadable_topics.contains(name),
             ),
         };
+        let in_ledger = ledger.and_then(|ledger| ledger.lost_in(scope));
+        let is_audit_conclusive = self.is_exhaustive && !has_unknown;
+        let lost = LossEvidence { in_ledger, audited, is_audit_conclusive }.lost();
 
-        let is_audit_enough = self.is_exhaustive && unknown == 0;
-        let count = if is_audit_enough { audited.or(in_ledger) } else { audited.max(in_ledger) }?;
-        let lower_bound_reason = if unknown > 0 {
-            Some(UNREADABLE_DISK)
-        } else if self.has_older_losses && audited > in_ledger.or(Some(0)) {
-            Some(OLD_BATCHES_DROPPED)
-        } else {
-            None
-        };
-        Some(RecordCount { count, lower_bound_reason })
+        let lacks_old_losses = self.has_older_losses && audited > in_ledger.or(Some(0));
+        RecordMetric::Lost(scope)
+            .to_count(lost)
+            .at_least_if(has_unknown.then_some(UNREADABLE_DISK))
+            .at_least_if(lacks_old_losses.then_some(OLD_BATCHES_DROPPED))
     }
 }
 
@@ -228,7 +220,7 @@ impl AckAudit {
     ) -> CheckedLosses {
         let mut disks: BTreeMap<BrokerId, Option<DiskLogs>> = BTreeMap::new();
         let mut compacted = CompactedTopics::new(image, config);
-        let mut unknown = 0;
+        let mut unreadable_topics = BTreeSet::new();
         let mut own_unknown = OwnLosses::default();
 
         for id in self.undecided_partitions(&pass, corrupted) {
@@ -251,10 +243,12 @@ impl AckAudit {
             };
             audit.decide_by_disks(&replicas, &self.damaged, has_leader_responded);
 
-            unknown += count_records(&audit.unchecked);
+            if !audit.unchecked.is_empty() {
+                unreadable_topics.insert(image.topics[&id.topic].name.clone());
+            }
             audit.unchecked.iter().for_each(|batch| batch.add_to(&mut own_unknown));
         }
-        CheckedLosses { unknown, own_unknown, ..self.summarize(&pass, image) }
+        CheckedLosses { unreadable_topics, own_unknown, ..self.summarize(&pass, image) }
     }
 
     fn summarize(&self, pass: &AckAuditPass, image: &MetadataImage) -> CheckedLosses {
@@ -320,8 +314,11 @@ mod tests {
             read_disk,
         );
 
-        let count = losses.count(ClusterMetric::Lost, None).expect("records were acknowledged");
-        (count.count, count.lower_bound_reason.is_none())
+        let count = losses.count(LossScope::All, None);
+        let topic = &image.topics[&id.topic].name;
+        assert_eq!(losses.count(LossScope::Topic(topic), None), count);
+        assert_eq!(losses.count(LossScope::Topic("other"), None).least(), None);
+        (count.least().expect("records were acknowledged"), matches!(count, Count::Exact(_)))
     }
 
     #[test]

@@ -9,7 +9,7 @@
 use super::{CommandResult, HostClients, HostQueries, HostTime};
 use kafkarium_admin::{PartitionDescription, TopicDescription, describe_topic};
 use kafkarium_base::time::Instant;
-use kafkarium_command::predicate::{ClusterMetric, PartitionMetric};
+use kafkarium_command::predicate::PartitionMetric;
 use kafkarium_command::{ClusterPredicate, PartitionArg, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -46,10 +46,7 @@ pub(super) fn note_awaited(host: &mut (impl HostQueries + HostTime), predicate: 
         }
         ClusterPredicate::ReplicaList { .. }
         | ClusterPredicate::PartitionMetric { metric: PartitionMetric::LeaderEpoch, .. } => None,
-        ClusterPredicate::ClusterMetric {
-            count: ClusterMetric::UnderReplicated | ClusterMetric::Leaderless,
-            ..
-        } => None,
+        _ if predicate.partition_problem().is_some() => None,
         _ => return,
     };
     let Some(image) = host.metadata_image() else { return };

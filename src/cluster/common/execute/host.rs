@@ -6,9 +6,7 @@ use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::ClientRequestCounts;
-use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, PredicateResult, RecordCount,
-};
+use kafkarium_command::predicate::{ClusterFacts, Count, PredicateResult, RecordMetric};
 use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
@@ -104,16 +102,15 @@ pub trait HostQueries: HostNodes {
     fn query_state<T>(
         &mut self,
         scope: &ClusterReportScope,
-        query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
+        query: impl FnOnce(&dyn ClusterFacts) -> T,
     ) -> T;
 
     /// Evaluates a predicate on the present state of the cluster, and of its logs.
     fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult;
 
     /// Counts records in the logs as they are now, for a metric that
-    /// [`ClusterMetric::is_counted_in_logs`]. It takes no cluster time. `None`: there are no
-    /// records to count.
-    fn count_in_logs(&mut self, metric: ClusterMetric) -> Option<RecordCount>;
+    /// [`RecordMetric::is_counted_in_logs`]. It takes no cluster time.
+    fn count_in_logs(&mut self, metric: RecordMetric) -> Count;
 
     /// The causes of the present problems.
     ///

@@ -60,7 +60,7 @@ pub(super) fn wait_until_up(
 /// Whether there is a controller that could unfence a broker, and if not, which voters are missing.
 fn describe_quorum(host: &mut impl HostQueries) -> String {
     if let Some(controller) =
-        host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller().flatten())
+        host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller())
     {
         return format!(
             "node {controller} is the controller, and `status --why` shows what is wrong between \

@@ -5,7 +5,7 @@ use crate::status::{
     ClusterStatus, HostedStatus, RecordCounts, StatusPartitionCounts, StatusSource,
 };
 use kafkarium_command::StatusOptions;
-use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
+use kafkarium_command::predicate::{ClusterFacts, LossScope, RecordMetric};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::ClusterReportScope;
 
@@ -18,21 +18,21 @@ struct StatusMetrics {
 }
 
 impl StatusMetrics {
-    fn read(cluster: &dyn ClusterPredicateValueSource, lost: u64) -> StatusMetrics {
-        let count = |metric| cluster.cluster_metric(metric).unwrap_or(0);
+    fn read(cluster: &dyn ClusterFacts, lost: u64) -> StatusMetrics {
+        let count = |metric| cluster.record_count(metric).least();
 
         // Lost records of other programs' producers are reported even without a ledger.
-        let acked = cluster.cluster_metric(ClusterMetric::Acked).or((lost > 0).then_some(0));
+        let acked = count(RecordMetric::Acked).or((lost > 0).then_some(0));
         let records = acked.map(|acked| RecordCounts {
             acked,
             lost,
-            duplicated: count(ClusterMetric::Duplicated),
-            reordered: count(ClusterMetric::Reordered),
+            duplicated: count(RecordMetric::Duplicated).unwrap_or(0),
+            reordered: count(RecordMetric::Reordered).unwrap_or(0),
         });
 
         StatusMetrics {
-            controller: cluster.controller().flatten(),
-            faults: count(ClusterMetric::Faults),
+            controller: cluster.controller(),
+            faults: cluster.fault_count() as u64,
             records,
         }
     }
@@ -56,24 +56,15 @@ pub fn read_status(
             host.diagnose(ObservationTime::Now).ok()
         };
 
-    let lost = host.count_in_logs(ClusterMetric::Lost).map_or(0, |lost| lost.count);
+    let lost = host.count_in_logs(RecordMetric::Lost(LossScope::All)).least().unwrap_or(0);
     let (controllers, brokers): (Vec<_>, Vec<_>) =
         host.list_nodes().into_iter().partition(|node| host.is_dedicated_controller(node.id));
-    let image = host.metadata_image().unwrap_or_default();
 
     // If no broker answers, the partitions are not known.
     let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
-    let down: Vec<BrokerId> = brokers
-        .iter()
-        .filter(|broker| !broker.state.is_responsive())
-        .map(|broker| broker.id)
-        .collect();
-    let (StatusMetrics { controller, faults, records }, counts) =
-        host.query_state(&ClusterReportScope::BROKERS, |cluster| {
-            (
-                StatusMetrics::read(cluster, lost),
-                StatusPartitionCounts::count(cluster, &image, &down),
-            )
+    let (StatusMetrics { controller, faults, records }, counts) = host
+        .query_state(&ClusterReportScope::BROKERS, |cluster| {
+            (StatusMetrics::read(cluster, lost), StatusPartitionCounts::count(cluster))
         });
 
     Ok(ClusterStatus {

@@ -96,6 +96,13 @@ impl Observer {
         }
     }
 
+    /// Sets the topics whose settings the cluster has returned, in the order of their names.
+    pub fn set_described_topics<'a>(&mut self, topics: impl Iterator<Item = &'a String> + Clone) {
+        if !self.partitions.described_topics.iter().eq(topics.clone()) {
+            self.partitions.described_topics = Arc::new(topics.cloned().collect());
+        }
+    }
+
     /// Sets whether the count of lost records waits for the end of a leader's log.
     pub fn set_awaits_log_end(&mut self, awaits_log_end: bool) {
         self.ledger.awaits_log_end = awaits_log_end;

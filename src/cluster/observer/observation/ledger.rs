@@ -2,9 +2,10 @@
 //!
 //! Not here: the checks of the records (`workload/ledger`).
 
+use kafkarium_command::predicate::LossScope;
 use kafkarium_view::LedgerView;
-use kafkarium_view::ledger::LedgerReport;
-use std::collections::BTreeMap;
+use kafkarium_view::ledger::{LedgerReport, LossEvidence};
+use std::collections::BTreeSet;
 
 /// The newest reports of the ledger and of the audit.
 #[derive(Debug, Clone, Default)]
@@ -42,26 +43,26 @@ impl ObservedLedger {
         self.audit = audit;
     }
 
-    /// The report with the most lost records. Either one may be the newer.
-    pub(crate) fn loss_report(&self) -> Option<&LedgerReport> {
-        self.audit.iter().chain(&self.report).max_by_key(|report| report.counts.lost)
+    fn lost_in(&self, scope: LossScope) -> u64 {
+        LossEvidence::of_reports(scope, self.report(), self.audit()).lost().unwrap_or(0)
     }
 
     /// How many acknowledged records are known to be lost.
     pub(crate) fn lost_count(&self) -> u64 {
-        self.loss_report().map_or(0, |report| report.counts.lost)
+        self.lost_in(LossScope::All)
     }
 
-    /// The same for each topic that has lost some, by name.
+    /// The report that has found that many.
+    pub(crate) fn loss_report(&self) -> Option<&LedgerReport> {
+        self.report.iter().chain(&self.audit).find(|report| report.counts.lost == self.lost_count())
+    }
+
+    /// The lost records of each topic that has some, by name.
     pub(crate) fn lost_by_topic(&self) -> Vec<(String, u64)> {
-        let mut topics: BTreeMap<String, u64> = BTreeMap::new();
-        for report in self.audit.iter().chain(&self.report) {
-            for (topic, count) in &report.lost_by_topic {
-                let highest = topics.entry(topic.clone()).or_default();
-                *highest = (*highest).max(*count);
-            }
-        }
-        topics.into_iter().collect()
+        let reports = self.report.iter().chain(&self.audit);
+        let topics: BTreeSet<_> = reports.flat_map(|report| report.lost_by_topic.keys()).collect();
+        let count = |topic: &String| (topic.clone(), self.lost_in(LossScope::Topic(topic)));
+        topics.into_iter().map(count).collect()
     }
 
     /// The ledger's counts with the losses of both reports. `unknown_since_ms` is the time of the

@@ -52,7 +52,6 @@
 
 pub mod active_faults;
 mod attached;
-mod broker_resolver;
 mod brokers;
 mod changes;
 mod clients;
@@ -66,6 +65,7 @@ mod inputs;
 mod io_anomalies;
 mod ledger;
 mod links;
+mod longest_outages;
 mod losses;
 mod metadata;
 mod outages;
@@ -91,8 +91,9 @@ pub use diagnosis::ClusterDiagnosisReport;
 pub use host_info::ObservedClusterInfo;
 pub use io_anomalies::HostDelays;
 pub use kafkarium_view::ClusterTime;
+pub use longest_outages::OutageTimes;
 pub use partitions::commits::{CommittedEpochs, CommittedLog};
-pub use queries::has_outdated_isr;
+pub use queries::partition_facts;
 pub use recording::{file, recorder};
 pub use timeline::HostEventDescription;
 

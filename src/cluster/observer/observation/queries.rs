@@ -1,33 +1,35 @@
-//! Answers questions about the newest state: which brokers a BROKER argument means, whether a
-//! condition is true, which names exist.
+//! Answers questions about the newest state: the facts for conditions and selectors, and which
+//! names exist.
 //!
 //! Invariants: an unknown value is `None`, never a guess. A leader that does not answer counts as
 //! no leader.
 //!
-//! Not here: waiting for a condition (the host asks again).
+//! Not here: the rules that judge these facts (`command/predicate`), and waiting for a condition.
 
 use super::broker::ObservedBroker;
-use super::broker_resolver::BrokerResolver;
 use super::clients::ClientReader;
 use super::clients::shares::{self, ShareLagInput};
 use super::forecast::Forecaster;
+use super::partition::ObservedPartition;
 use super::{CommittedLog, Observer};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::config_table;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues,
-    OUTDATED_ISR_SESSION_TIMEOUTS, PartitionMetric, PipelinePredicateDirection, ReplicaListKind,
+    ClusterFacts, Count, GroupPredicateValues, NodeActivity, NodeFacts, PartitionFacts,
+    PartitionMetric, PartitionProblem, PipelinePredicateDirection, RecordMetric,
 };
 use kafkarium_command::{
-    BrokerSelector, Command, CommandCompletionSource, CompletionCandidate, PartitionArg,
-    TopicCommand,
+    BrokerSelector, Command, CommandCompletionSource, CompletionCandidate, CoordinatorLookup,
+    PartitionArg, TopicCommand, resolve_brokers,
 };
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::group;
+use kafkarium_engine::txn::TransactionCoordinators;
 use kafkarium_faults::FaultId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::ledger::lost_with_acks;
+use kafkarium_view::ledger::count_records;
 use kafkarium_view::{
     BrokerState, ClusterTime, GroupState, NodeName, PartitionSeverity, PredictedCommandEffect,
     TopicSummary,
@@ -38,10 +40,26 @@ use std::sync::Arc;
 /// The maximum number of completions of one kind.
 const VALUES_MAX: usize = 200;
 
-/// Whether the metadata shows a partition as complete although its ISR lists a broker that is
-/// `down`.
-pub fn has_outdated_isr(state: &PartitionState, down: &[BrokerId]) -> bool {
-    !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id))
+const EVENTS_DROPPED: &str = "some events of the brokers were dropped";
+
+/// The facts of a partition with this state, whose `leader` serves clients.
+pub fn partition_facts<'a>(
+    (topic, number): (&'a str, i32),
+    state: &'a PartitionState,
+    leader: Option<BrokerId>,
+    min_isr: Option<usize>,
+) -> PartitionFacts<'a> {
+    PartitionFacts {
+        topic,
+        number,
+        leader,
+        metadata_leader: state.leader,
+        replicas: &state.replicas,
+        isr: &state.isr,
+        elr: &state.elr,
+        is_under_replicated: state.is_under_replicated(),
+        min_isr,
+    }
 }
 
 impl Observer {
@@ -49,16 +67,16 @@ impl Observer {
         self.partitions.by_name(&named.topic, named.partition).map(|partition| partition.id)
     }
 
-    /// The brokers of an attached cluster that count as down although ISRs may list them. It is
-    /// empty while there is a controller, which would fence a broker that is down. If it does not,
-    /// only this client may be cut off from that broker.
-    pub fn down_brokers_without_controller(&self) -> Vec<BrokerId> {
-        if self.active_controller().is_some() {
-            return Vec::new();
-        }
-
-        let is_down = |broker: &&ObservedBroker| broker.state.is_dead() && !broker.is_unreachable();
-        self.brokers.iter().filter(is_down).map(|broker| broker.id).collect()
+    fn facts_of<'a>(&self, partition: &'a ObservedPartition) -> PartitionFacts<'a> {
+        let topic = &*partition.name.topic;
+        let knows_settings =
+            !self.host.is_attached() || self.partitions.described_topics.contains(topic);
+        partition_facts(
+            (topic, partition.name.partition),
+            &partition.state,
+            partition.active_leader(self.brokers.liveness()),
+            knows_settings.then_some(partition.min_isr as usize),
+        )
     }
 
     /// The time that was set last.
@@ -91,6 +109,11 @@ impl Observer {
         self.brokers.with_full_disk()
     }
 
+    /// Whether the count of lost records waits for the end of a leader's log.
+    pub fn awaits_log_end(&self) -> bool {
+        self.ledger.awaits_log_end
+    }
+
     /// Whether an ongoing event reports this fault.
     pub fn has_fault_event(&self, fault: FaultId) -> bool {
         self.faults.has_event(fault)
@@ -103,7 +126,7 @@ impl Observer {
 
     /// The brokers that a BROKER argument means now. An error is a sentence.
     pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
-        BrokerResolver::new(self).resolve_brokers(selector)
+        resolve_brokers(self, selector)
     }
 
     /// The replica from which the committed records of a partition can be read; `None` if none
@@ -165,26 +188,89 @@ impl Observer {
     }
 }
 
-impl ClusterPredicateValueSource for Observer {
-    fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-        Some(self.partitions.find(partition)?.active_leader(self.brokers.liveness()))
+impl ClusterFacts for Observer {
+    fn is_attached(&self) -> bool {
+        self.host.is_attached()
     }
 
-    fn controller(&self) -> Option<Option<BrokerId>> {
-        Some(self.controller.active())
+    fn session_timeout_ms(&self) -> u64 {
+        self.host.setup().cluster.broker_session_timeout_ms
     }
 
-    fn replica_list(
-        &self,
-        list: ReplicaListKind,
-        partition: &PartitionArg,
-    ) -> Option<Vec<BrokerId>> {
-        let state = &self.partitions.find(partition)?.state;
-        Some(match list {
-            ReplicaListKind::Isr => state.isr.clone(),
-            ReplicaListKind::Elr => state.elr.clone(),
-            ReplicaListKind::Replicas => state.replicas.clone(),
-        })
+    fn node_facts(&self) -> Vec<NodeFacts<'_>> {
+        let facts = |node: &ObservedBroker| NodeFacts {
+            id: node.id,
+            rack: self.brokers.rack_of(node.id, self.metadata.image()),
+            activity: match &node.host_state {
+                BrokerState::Suspended => NodeActivity::Suspended,
+                state if state.is_dead() => NodeActivity::Ended,
+                _ if node.state.is_responsive() => NodeActivity::Responsive,
+                _ => NodeActivity::Starting,
+            },
+            down_for_ms: self.timeline.now_ms().saturating_sub(node.since_ms),
+            is_only_listed: node.is_unreachable(),
+        };
+        self.brokers.iter().map(facts).collect()
+    }
+
+    fn alive_count(&self) -> usize {
+        self.brokers.serving_count()
+    }
+
+    fn voters(&self) -> Vec<BrokerId> {
+        self.brokers.voters(self.metadata.image())
+    }
+
+    fn controller(&self) -> Option<BrokerId> {
+        self.controller.active()
+    }
+
+    fn quorum_epoch(&self) -> Option<i32> {
+        self.brokers.iter().filter_map(|broker| Some(broker.quorum.as_ref()?.epoch)).max()
+    }
+
+    fn look_up_coordinators(&self, name: &str) -> [CoordinatorLookup; 2] {
+        let liveness = self.brokers.liveness();
+        let look_up = |partition: Option<PartitionId>, is_known: bool| {
+            let Some(partition) = partition.and_then(|id| self.partitions.get(id)) else {
+                return CoordinatorLookup::NoTopic;
+            };
+            match partition.reachable_leader(liveness) {
+                Some(leader) if is_known => CoordinatorLookup::Known(leader),
+                Some(leader) => CoordinatorLookup::Unknown(leader),
+                None => CoordinatorLookup::NoLeader,
+            }
+        };
+
+        let image = self.metadata.image();
+        let transaction = self.coordinators.snapshots().transaction(liveness, name);
+        [
+            look_up(group::partition_of(image, name), self.coordinators.groups().contains(name)),
+            look_up(TransactionCoordinators::partition_of(image, name), transaction.is_some()),
+        ]
+    }
+
+    fn fault_count(&self) -> usize {
+        self.faults.active().len()
+    }
+
+    fn partition_facts(&self, partition: &PartitionArg) -> Option<PartitionFacts<'_>> {
+        Some(self.facts_of(self.partitions.find(partition)?))
+    }
+
+    fn all_partitions(&self) -> Box<dyn Iterator<Item = PartitionFacts<'_>> + '_> {
+        Box::new(self.partitions.iter().map(|partition| self.facts_of(partition)))
+    }
+
+    fn tally(&self, problem: PartitionProblem) -> Option<u64> {
+        match problem {
+            PartitionProblem::Leaderless => Some(self.partitions.health_counts().no_leader.into()),
+            PartitionProblem::UnderReplicated => {
+                Some(self.partitions.under_replicated_count().into())
+            }
+            // The observer's own count leaves out the partitions without a leader.
+            PartitionProblem::UnderMinIsr => None,
+        }
     }
 
     fn partition_metric(
@@ -203,12 +289,19 @@ impl ClusterPredicateValueSource for Observer {
         }
 
         let known = self.partitions.find(partition)?;
-        let replica = || {
-            known.replica_report(on.or_else(|| known.reachable_leader(self.brokers.liveness()))?)
+        // A host also knows the log of a leader that is down, but not its high watermark.
+        let (leader, has_high_watermark) = if self.host.is_attached() {
+            (known.reachable_leader(self.brokers.liveness()), true)
+        } else {
+            let node = known.state.leader.and_then(|id| self.brokers.get(id));
+            (known.state.leader, node.is_some_and(|node| !node.host_state.is_dead()))
         };
+
+        let replica = || known.replica_report(on.or(leader)?);
         match (metric, on) {
             (PartitionMetric::LeaderEpoch, None) => Some(i64::from(known.state.leader_epoch)),
             (PartitionMetric::LeaderEpoch, Some(_)) => Some(i64::from(replica()?.leader_epoch)),
+            (PartitionMetric::HighWatermark, None) if !has_high_watermark => None,
             (PartitionMetric::HighWatermark, None) => known.high_watermark,
             (PartitionMetric::HighWatermark, Some(_)) => Some(replica()?.high_watermark),
             (PartitionMetric::LogEndOffset, _) => Some(replica()?.log_end),
@@ -219,91 +312,29 @@ impl ClusterPredicateValueSource for Observer {
         }
     }
 
-    fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64> {
-        let totals = self.partitions.health_counts();
-        // After a gap in the events, the counts of records are unknown.
-        let has_gap = self.rules.unknown_since_ms().is_some();
-        let report = if has_gap { None } else { self.ledger.report() };
-        let counts = || report.map(|report| report.counts);
-
-        Some(match metric {
-            ClusterMetric::Alive => self.brokers.serving_count() as u64,
-            ClusterMetric::UnderReplicated => u64::from(self.partitions.under_replicated_count()),
-            ClusterMetric::Leaderless => u64::from(totals.no_leader),
-            ClusterMetric::Faults => self.faults.active().len() as u64,
-            ClusterMetric::QuorumEpoch => {
-                let epochs =
-                    self.brokers.iter().filter_map(|broker| Some(broker.quorum.as_ref()?.epoch));
-                u64::try_from(epochs.max()?).ok()?
-            }
-            ClusterMetric::Acked => counts()?.acked,
-            ClusterMetric::Readable => counts()?.readable,
-            ClusterMetric::Lost | ClusterMetric::LostWithAcks(_) if has_gap => return None,
-            ClusterMetric::Lost => self.ledger.loss_report()?.counts.lost,
-            ClusterMetric::LostWithAcks(acks) => lost_with_acks(acks, report, self.ledger.audit())?,
-            ClusterMetric::Duplicated => counts()?.duplicated,
-            ClusterMetric::Reordered => counts()?.reordered,
-        })
-    }
-
-    fn why_losses_are_unknown(&self) -> Option<&'static str> {
+    fn record_count(&self, metric: RecordMetric) -> Count {
         if self.rules.unknown_since_ms().is_some() {
-            Some("some events of the brokers were dropped")
-        } else if self.host.is_attached() {
-            Some("an attached cluster counts only those of `produce --rate`, and none has run")
-        } else {
-            None
+            return Count::unknown(EVENTS_DROPPED);
+        }
+
+        match count_records(metric, self.ledger.report(), self.ledger.audit()) {
+            Count::Unknown(_) if self.host.is_attached() => Count::unknown(
+                "an attached cluster counts only those of `produce --rate`, and none has run",
+            ),
+            count => count.at_least_if(
+                (metric.is_loss() && self.ledger.awaits_log_end)
+                    .then_some("a leader has not returned the end of its log"),
+            ),
         }
     }
 
-    fn why_losses_are_incomplete(&self) -> Option<&'static str> {
-        self.ledger.awaits_log_end.then_some("a leader has not returned the end of its log")
-    }
-
-    fn why_isrs_may_be_outdated(&self) -> Option<&'static str> {
-        if !self.host.is_attached() {
-            return None;
+    fn longest_outage_ms(&self, topic: &str) -> Count {
+        if self.host.is_attached() {
+            return Count::unknown("the polls of an attached cluster do not show its outages");
         }
 
-        let down = self.down_brokers_without_controller();
-        let is_outdated = !down.is_empty()
-            && self.partitions.iter().any(|partition| has_outdated_isr(&partition.state, &down));
-        is_outdated.then_some("no controller can remove a dead broker from the ISRs")
-    }
-
-    fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {
-        let session_ms = self.host.setup().cluster.broker_session_timeout_ms;
-        let is_long_down = |broker: &&ObservedBroker| {
-            (broker.state.is_dead() || broker.state == BrokerState::Suspended)
-                && self.timeline.now_ms()
-                    >= broker.since_ms + OUTDATED_ISR_SESSION_TIMEOUTS * session_ms
-        };
-        let down: Vec<_> = self.brokers.iter().filter(is_long_down).map(|one| one.id).collect();
-
-        // A broker that does not answer an attached console may still replicate.
-        if down.is_empty() || self.host.is_attached() {
-            return Vec::new();
-        }
-
-        let outdated = self.partitions.iter().filter(|one| has_outdated_isr(&one.state, &down));
-        outdated.map(|partition| (&*partition.name.topic, partition.name.partition)).collect()
-    }
-
-    fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
-        self.partitions.find(partition)?.state.leader
-    }
-
-    fn counted_partitions(&self, metric: ClusterMetric) -> Vec<(&str, i32)> {
-        let counted = self.partitions.iter().filter(|partition| match metric {
-            ClusterMetric::UnderReplicated => partition.state.is_under_replicated(),
-            ClusterMetric::Leaderless => partition.active_leader(self.brokers.liveness()).is_none(),
-            _ => false,
-        });
-        counted.map(|partition| (&*partition.name.topic, partition.name.partition)).collect()
-    }
-
-    fn select_brokers(&self, selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
-        self.resolve_brokers(selector).ok()
+        let longest_ms = self.outage_times().longest_ms(topic, self.timeline.now_ms());
+        Count::Exact(longest_ms).at_least_if(self.rules.unknown_since_ms().map(|_| EVENTS_DROPPED))
     }
 
     fn topic_config(&self, topic: &str) -> Option<TopicConfig> {

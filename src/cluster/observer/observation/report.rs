@@ -7,6 +7,7 @@ use super::Observer;
 use super::broker::ObservedBroker;
 use super::groups::ObservedGroupLookups;
 use super::partition::ObservedPartition;
+use super::queries::partition_facts;
 use super::snapshot_planner::is_small_cluster;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::controller::ObservedController;
@@ -16,6 +17,7 @@ use crate::observation::ledger::ObservedLedger;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::observation::partitions::elections::ObservedElections;
+use kafkarium_command::predicate::{PartitionProblem, certainly_down_brokers};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -44,6 +46,8 @@ pub(crate) struct ReportReader<'a> {
     groups: &'a ObservedGroups,
     ledger: &'a ObservedLedger,
     clients: ClientReader<'a>,
+    /// The brokers that are out of sync although ISRs may list them.
+    down: Vec<BrokerId>,
 }
 
 impl<'a> ReportReader<'a> {
@@ -60,6 +64,7 @@ impl<'a> ReportReader<'a> {
             groups: observer.coordinators.groups(),
             ledger: &observer.ledger,
             clients: ClientReader::new(observer),
+            down: certainly_down_brokers(observer),
         }
     }
 
@@ -166,6 +171,8 @@ impl<'a> ReportReader<'a> {
             }
         };
 
+        let name = (&*row.name.topic, row.name.partition);
+        let facts = partition_facts(name, &partition.state, row.leader, None);
         let reports = partition.replica_reports.iter();
         let leader_log_start = row
             .leader
@@ -179,7 +186,7 @@ impl<'a> ReportReader<'a> {
             leader: row.leader.map(|leader| leader.0),
             leader_epoch: row.leader_epoch,
             isr: raw_broker_ids(&row.isr),
-            under_replicated: row.is_under_replicated,
+            under_replicated: PartitionProblem::UnderReplicated.affects(&facts, &self.down),
             // An attached cluster does not report the effective value.
             min_isr: (!self.is_attached).then_some(row.min_isr),
             log_start: leader_log_start.or_else(|| reports.map(|report| report.log_start).min()),

@@ -120,6 +120,7 @@ impl SimObserver {
             self.observer.sample_charts();
             world.observed_commits.clear();
         }
+        world.observed_outages = Some(self.observer.outage_times());
     }
 
     /// Updates everything to this moment, for a view.

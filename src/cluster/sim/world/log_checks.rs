@@ -8,7 +8,7 @@ use super::disk::DiskFailureMode;
 use super::{SimBroker, World};
 use kafkarium_cluster::ack_audit::{CheckedLosses, CorruptedBatches, DiskLogs};
 use kafkarium_cluster::ledger_catch_up::{self, CommittedLogReader, READ_BYTES_MAX};
-use kafkarium_command::predicate::{ClusterMetric, PredicateResult, RecordCount};
+use kafkarium_command::predicate::{Count, PredicateResult, RecordMetric};
 use kafkarium_command::{ClusterPredicate, PartitionArg};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::io::{LogReadError, LogReader};
@@ -32,26 +32,28 @@ impl World {
     /// Evaluates a condition, and reads the logs if it counts lost, duplicated or reordered
     /// records.
     pub fn check_predicate(&self, predicate: &ClusterPredicate) -> PredicateResult {
-        let from_logs = predicate.evaluate_on_logs(|metric| self.count_in_logs(metric));
-        from_logs.unwrap_or_else(|| predicate.explain_on(self))
+        match predicate.metric_counted_in_logs() {
+            Some(metric) => predicate.evaluate_with_logs(self, self.count_in_logs(metric)),
+            None => predicate.explain_on(self),
+        }
     }
 
     /// See `HostQueries::count_in_logs`.
-    pub(crate) fn count_in_logs(&self, metric: ClusterMetric) -> Option<RecordCount> {
+    pub(crate) fn count_in_logs(&self, metric: RecordMetric) -> Count {
         let ledger = self.ledger_report();
-        if metric.is_loss() {
-            return self.check_losses().unwrap_or_default().count(metric, ledger.as_ref());
+        if let RecordMetric::Lost(scope) = metric {
+            return self.check_losses().unwrap_or_default().count(scope, ledger.as_ref());
+        }
+        if ledger.is_none() {
+            return metric.to_count(None);
         }
 
         // A rule of the simulator checks the records of a seed's clients.
-        ledger?;
-        let of_seed = self.ledger.counts();
-        let is_reordered = metric == ClusterMetric::Reordered;
+        let counts = self.ledger.counts();
+        let of_seed =
+            if metric == RecordMetric::Reordered { counts.reordered } else { counts.duplicated };
         let logs = SimLogReader::new(self);
-        let mut counted =
-            ledger_catch_up::count_in_logs(metric, self.command_ledger.clone(), &logs);
-        counted.count += if is_reordered { of_seed.reordered } else { of_seed.duplicated };
-        Some(counted)
+        ledger_catch_up::count_in_logs(metric, self.command_ledger.clone(), of_seed, &logs)
     }
 
     /// Checks all acknowledged records on a copy of the audit; `None` if there is no audit.

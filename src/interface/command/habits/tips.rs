@@ -53,6 +53,7 @@ pub fn with_tip(error: clap::Error, words: &[String], entrance: Entrance) -> cla
 
     remove_guessed_deletions(&mut error, &wrong);
     let tip = if let Some(advice) = advice_for(&error, verb, &wrong, entrance) {
+        error.remove(ContextKind::SuggestedArg);
         advice
     } else if let Some(line) = listed_line(words, &wrong, entrance) {
         error.remove(ContextKind::SuggestedArg);
@@ -160,6 +161,10 @@ fn advice_for(error: &clap::Error, verb: &str, wrong: &str, entrance: Entrance) 
                 let sql = as_typed("sql", entrance);
                 return Some(format!("consume reads one topic; `{sql}` can read several"));
             }
+            (ErrorKind::UnknownArgument, "consume") if names("--members") => {
+                let line = as_typed("consume TOPIC --group GROUP --name NAME", entrance);
+                return Some(format!("each consumer is one member: run `{line}` with each name"));
+            }
             (ErrorKind::ArgumentConflict, "consume") if names("--group") && names("--from") => {
                 GROUP_START_ADVICE
             }
@@ -211,6 +216,8 @@ mod tests {
             ("produce orders --key a hello", "write the record after --value"),
             ("consume orders prices", "consume reads one topic; `sql` can read several"),
             ("consume orders --tail 5", "try `consume TOPIC --from -10`"),
+            ("consume orders --members 2", "--group GROUP --name NAME` with each name"),
+            ("wait healthy", "when every replica is in sync, or offline = 0"),
             ("consume orders --folow", "a similar argument exists: '--follow'"),
             ("consume orders --from e@0", "try `consume TOPIC --until 1970-01-01T00:00:00Z`"),
             ("consume orders --group a --from 0", GROUP_START_ADVICE),

@@ -1,31 +1,33 @@
 //! CONDITION, for `wait` and `expect`.
 //!
 //! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation
-//! ([`ClusterPredicate::evaluate_on`]) of a few values ([`ClusterPredicateValueSource`]). A
-//! condition on an unknown value is false, also with `!=`.
+//! ([`ClusterPredicate::evaluate_on`]) of their facts ([`ClusterFacts`]). A condition on an unknown
+//! value is false, also with `!=`.
 //!
-//! Not here: waiting, and the source of the values.
+//! Not here: waiting, and the source of the facts.
 
-mod record_count;
+mod count;
+mod facts;
+mod numbers;
+mod partitions;
 mod sentence;
 mod syntax;
 
-pub use record_count::RecordCount;
+pub use count::Count;
+pub use facts::{ClusterFacts, NodeActivity, NodeFacts, PartitionFacts};
+pub use numbers::{LossScope, NamedMetric, RecordMetric};
+pub use partitions::{DownRule, PartitionProblem, certainly_down_brokers, down_brokers};
 pub(crate) use syntax::COMPARISONS;
 
 use super::values::{PartitionArg, join_ids, join_ids_or_none};
 use crate::broker_selector::ReplicaSelector;
-use crate::{Acks, BrokerSelector};
-use kafkarium_base::config::TopicConfig;
+use crate::quoting::phrase_word;
+use crate::{Acks, BrokerSelector, resolve_brokers};
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;
 use std::fmt;
-
-/// An ISR counts as incomplete once a member has been down for this many session timeouts. A
-/// controller removes it sooner, so this matters only while there is none.
-pub const OUTDATED_ISR_SESSION_TIMEOUTS: u64 = 2;
 
 /// How two numbers are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,8 +113,12 @@ pub enum ClusterMetric {
     /// Partitions with fewer in-sync replicas than their replication factor. Replicas that a move
     /// adds do not count.
     UnderReplicated,
+    /// Partitions with fewer in-sync replicas than `min.insync.replicas`.
+    UnderMinIsr,
     /// Partitions without a leader.
     Leaderless,
+    /// Kafka's word for [`ClusterMetric::Leaderless`].
+    Offline,
     /// Faults that are active.
     Faults,
     /// The epoch of the metadata quorum: how many elections there were, those without a winner too.
@@ -121,7 +127,7 @@ pub enum ClusterMetric {
 
 impl ClusterMetric {
     /// Every count with its word.
-    pub const NAMES: [(&'static str, ClusterMetric); 13] = [
+    pub const NAMES: [(&'static str, ClusterMetric); 15] = [
         ("alive", ClusterMetric::Alive),
         ("acked", ClusterMetric::Acked),
         ("readable", ClusterMetric::Readable),
@@ -132,7 +138,9 @@ impl ClusterMetric {
         ("duplicated", ClusterMetric::Duplicated),
         ("reordered", ClusterMetric::Reordered),
         ("under-replicated", ClusterMetric::UnderReplicated),
+        ("under-min-isr", ClusterMetric::UnderMinIsr),
         ("leaderless", ClusterMetric::Leaderless),
+        ("offline", ClusterMetric::Offline),
         ("faults", ClusterMetric::Faults),
         ("quorum-epoch", ClusterMetric::QuorumEpoch),
     ];
@@ -203,7 +211,7 @@ impl GroupMetric {
         self.into()
     }
 
-    fn value_in(self, group: &str, cluster: &dyn ClusterPredicateValueSource) -> Option<i64> {
+    fn value_in(self, group: &str, cluster: &dyn ClusterFacts) -> Option<i64> {
         let values = || cluster.group_metrics(group);
         let expired = |(partition, committed): &(PartitionArg, i64)| {
             Some(
@@ -420,90 +428,15 @@ pub enum ClusterPredicate {
     },
     /// `lost = 0`, `alive >= 2`.
     ClusterMetric { count: ClusterMetric, comparison: ComparisonOp, value: u64 },
-}
-
-/// The values of a cluster that predicates are evaluated on. `None` from a method means that the
-/// value is unknown (no such partition, no ledger).
-pub trait ClusterPredicateValueSource {
-    /// The leader of a partition; `Some(None)` if it has none.
-    fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>>;
-    /// The active controller.
-    fn controller(&self) -> Option<Option<BrokerId>>;
-    /// A list of brokers of a partition.
-    fn replica_list(
-        &self,
-        list: ReplicaListKind,
-        partition: &PartitionArg,
-    ) -> Option<Vec<BrokerId>>;
-    /// A number of a partition, as the leader's replica or a broker's own has it.
-    fn partition_metric(
-        &self,
-        metric: PartitionMetric,
-        partition: &PartitionArg,
-        on: Option<BrokerId>,
-    ) -> Option<i64>;
-    fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64>;
-    /// What keeps this cluster from counting lost records, other than a lack of records.
-    fn why_losses_are_unknown(&self) -> Option<&'static str> {
-        None
-    }
-
-    /// Why there may be more lost records than [`Self::cluster_metric`] returns.
-    fn why_losses_are_incomplete(&self) -> Option<&'static str> {
-        None
-    }
-
-    /// Why there may be more under-replicated partitions than the metadata has. It is for a cluster
-    /// that cannot know [`Self::partitions_with_outdated_isr`].
-    fn why_isrs_may_be_outdated(&self) -> Option<&'static str> {
-        None
-    }
-
-    /// The partitions that are not under-replicated by the metadata, but whose ISR lists a broker
-    /// that has been down for [`OUTDATED_ISR_SESSION_TIMEOUTS`].
-    fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {
-        Vec::new()
-    }
-
-    /// The leader that the metadata names, also if it does not answer.
-    fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
-        self.leader(partition).flatten()
-    }
-    /// The topic and number of each partition that a metric counts; empty if it counts something
-    /// else.
-    fn counted_partitions(&self, _metric: ClusterMetric) -> Vec<(&str, i32)> {
-        Vec::new()
-    }
-    /// The brokers that a selector means now.
-    fn select_brokers(&self, _selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
-        None
-    }
-    /// The effective settings of a topic.
-    fn topic_config(&self, _topic: &str) -> Option<TopicConfig> {
-        None
-    }
-    /// A consumer group; `None` if there is none of that name, or no coordinator responds.
-    fn group_metrics(&self, _group: &str) -> Option<GroupPredicateValues> {
-        None
-    }
-    /// See [`GroupMetric::Reprocessed`]; `None` if no consumer of ours has processed a record in
-    /// that group.
-    fn reprocessed_records(&self, _group: &str) -> Option<u64> {
-        None
-    }
-
-    /// The number of requests of an API from the clients that match a pattern.
-    fn request_count(&self, _client: &str, _api: ApiKey) -> Option<u64> {
-        None
-    }
-    /// The applications that write or read a topic, by name; `None` if there is no such topic.
-    fn applications_using_topic(
-        &self,
-        _access: PipelinePredicateDirection,
-        _topic: &str,
-    ) -> Option<Vec<String>> {
-        None
-    }
+    /// `lost in orders = 0`, `outage orders < 2s`.
+    NamedMetric {
+        metric: NamedMetric,
+        /// The topic or the producer.
+        name: String,
+        comparison: ComparisonOp,
+        /// Records, or milliseconds.
+        value: u64,
+    },
 }
 
 /// Whether a predicate holds, and the observed value: `isr orders-0 is 1,3`.
@@ -539,7 +472,19 @@ impl ClusterPredicate {
             | ClusterPredicate::GroupState { .. }
             | ClusterPredicate::Applications { .. }
             | ClusterPredicate::Requests(_)
-            | ClusterPredicate::ClusterMetric { .. } => None,
+            | ClusterPredicate::ClusterMetric { .. }
+            | ClusterPredicate::NamedMetric { .. } => None,
+        }
+    }
+
+    /// The topic that the condition names, alone or in a partition.
+    pub fn topic(&self) -> Option<&str> {
+        match self {
+            ClusterPredicate::Applications { topic, .. } => Some(topic),
+            ClusterPredicate::NamedMetric { metric, name, .. } if metric.is_of_topic() => {
+                Some(name)
+            }
+            other => Some(&other.partition()?.topic),
         }
     }
 
@@ -556,7 +501,8 @@ impl ClusterPredicate {
             | ClusterPredicate::Controller { .. }
             | ClusterPredicate::Applications { .. }
             | ClusterPredicate::Requests(_)
-            | ClusterPredicate::ClusterMetric { .. } => None,
+            | ClusterPredicate::ClusterMetric { .. }
+            | ClusterPredicate::NamedMetric { .. } => None,
         }
     }
 
@@ -577,6 +523,7 @@ impl ClusterPredicate {
             ClusterPredicate::ClusterMetric {
                 comparison: ComparisonOp::Less, value: 0, ..
             }
+            | ClusterPredicate::NamedMetric { comparison: ComparisonOp::Less, value: 0, .. }
             | ClusterPredicate::Requests(RequestCountCondition {
                 comparison: ComparisonOp::Less,
                 value: 0,
@@ -639,11 +586,11 @@ impl ClusterPredicate {
     fn evaluate_with(
         &self,
         selector: &BrokerSelector,
-        source: &dyn ClusterPredicateValueSource,
+        source: &dyn ClusterFacts,
     ) -> PredicateResult {
         use ClusterPredicate::{Controller, Leader, PartitionMetric, ReplicaList};
 
-        let ids = source.select_brokers(selector).unwrap_or_default();
+        let ids = resolve_brokers(source, selector).unwrap_or_default();
         let mut resolved = self.clone();
         match (&mut resolved, &ids[..]) {
             (
@@ -665,7 +612,12 @@ impl ClusterPredicate {
     }
 
     /// Evaluates the predicate on the current state of a cluster.
-    pub fn evaluate_on(&self, source: &dyn ClusterPredicateValueSource) -> PredicateResult {
+    pub fn evaluate_on(&self, source: &dyn ClusterFacts) -> PredicateResult {
+        self.evaluate(source, None)
+    }
+
+    /// `in_logs` replaces the cached count of records.
+    fn evaluate(&self, source: &dyn ClusterFacts, in_logs: Option<Count>) -> PredicateResult {
         match self {
             ClusterPredicate::Leader { partition, negated, broker } => {
                 let holds = |observed: &Option<BrokerId>| (observed == broker) != *negated;
@@ -677,7 +629,7 @@ impl ClusterPredicate {
                 )
             }
             ClusterPredicate::Controller { negated, broker } => {
-                let observed = source.controller();
+                let observed = Some(source.controller());
                 build_result(
                     "controller".to_owned(),
                     observed,
@@ -687,10 +639,10 @@ impl ClusterPredicate {
             }
 
             ClusterPredicate::ReplicaList { list, partition, negated, brokers } => {
-                let observed = source.replica_list(*list, partition);
+                let observed = source.partition_facts(partition).map(|facts| list.of(&facts));
 
                 // Only the order of the replicas has a meaning: the first is the preferred leader.
-                let same = |observed: &Vec<BrokerId>| match list {
+                let same = |observed: &[BrokerId]| match list {
                     ReplicaListKind::Replicas => observed == brokers,
                     ReplicaListKind::Isr | ReplicaListKind::Elr => {
                         sorted_broker_ids(observed) == sorted_broker_ids(brokers)
@@ -778,51 +730,28 @@ impl ClusterPredicate {
             }
             ClusterPredicate::Requests(of) => of.evaluate(source.request_count(&of.client, of.api)),
             ClusterPredicate::ClusterMetric { count, comparison, value } => {
-                let observed = RecordCount::read(*count, source);
-                record_count::compare(*count, *comparison, *value, observed)
+                let observed = in_logs.unwrap_or_else(|| count.read(source));
+                observed.compare(count.name(), *comparison, *value, |count| count.to_string())
+            }
+            ClusterPredicate::NamedMetric { metric, name, comparison, value } => {
+                let subject_text = format!("{} {}", metric.name(), phrase_word(name));
+                let observed = metric.read(name, source, in_logs);
+                observed.compare(&subject_text, *comparison, *value, metric.formatter())
             }
         }
     }
-}
 
-impl ClusterPredicate {
     /// Like [`ClusterPredicate::evaluate_on`], but a false condition on a number of partitions also
-    /// names them, and an unknown number of lost records has its reason.
-    pub fn explain_on(&self, source: &dyn ClusterPredicateValueSource) -> PredicateResult {
+    /// names them.
+    pub fn explain_on(&self, source: &dyn ClusterFacts) -> PredicateResult {
         let mut result = self.evaluate_on(source);
         if !result.holds
-            && let ClusterPredicate::ClusterMetric { count, .. } = self
+            && let Some(problem) = self.partition_problem()
         {
-            let mut partitions = source.counted_partitions(*count);
-            if *count == ClusterMetric::UnderReplicated {
-                partitions.extend(source.partitions_with_outdated_isr());
-            }
-            result.observed += &describe_counted_partitions(partitions);
-
-            if source.cluster_metric(*count).is_none()
-                && let Some(reason) = why_loss_is_unknown(*count)
-            {
-                result.observed +=
-                    &format!(": {}", source.why_losses_are_unknown().unwrap_or(reason));
-            }
+            result.observed += &describe_counted_partitions(problem.counted_partitions(source));
         }
         result
     }
-}
-
-/// Why a cluster that counts lost records has no such number; `None` for other metrics.
-fn why_loss_is_unknown(metric: ClusterMetric) -> Option<&'static str> {
-    Some(match metric {
-        ClusterMetric::Lost => "no record is acknowledged yet, or a leader does not answer",
-        ClusterMetric::LostWithAcks(Acks::None) => {
-            "only `produce --rate` counts those with acks=0, and none has run"
-        }
-        ClusterMetric::LostWithAcks(_) => {
-            "no record of this program's own producers is acknowledged yet, or a leader does not \
-             answer"
-        }
-        _ => return None,
-    })
 }
 
 /// ` (orders-0, orders-1, and 50 of internal topics, which count too)`; empty without partitions.
@@ -881,6 +810,14 @@ fn format_names(names: &[String]) -> String {
 }
 
 impl ReplicaListKind {
+    fn of<'a>(self, partition: &PartitionFacts<'a>) -> &'a [BrokerId] {
+        match self {
+            ReplicaListKind::Isr => partition.isr,
+            ReplicaListKind::Elr => partition.elr,
+            ReplicaListKind::Replicas => partition.replicas,
+        }
+    }
+
     fn name(self) -> &'static str {
         match self {
             ReplicaListKind::Isr => "isr",
@@ -891,7 +828,7 @@ impl ReplicaListKind {
 }
 
 /// The words with which a condition can begin, for errors and completion.
-pub(crate) const SUBJECTS: [&str; 36] = [
+pub(crate) const SUBJECTS: [&str; 39] = [
     "leader",
     "isr",
     "elr",
@@ -926,6 +863,9 @@ pub(crate) const SUBJECTS: [&str; 36] = [
     "duplicated",
     "reordered",
     "under-replicated",
+    "under-min-isr",
     "leaderless",
+    "offline",
+    "outage",
     "faults",
 ];

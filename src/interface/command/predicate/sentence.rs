@@ -1,7 +1,7 @@
 //! A condition in words, for the reader of a lesson.
 
 use super::{
-    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric,
+    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, NamedMetric, PartitionMetric,
     PipelinePredicateDirection, ReplicaListKind,
 };
 use crate::{Acks, BrokerSelector};
@@ -88,6 +88,10 @@ impl ClusterPredicate {
             ClusterPredicate::ClusterMetric { count, comparison, value } => {
                 format!("{} {}", count.subject(), comparison.describe(value))
             }
+            ClusterPredicate::NamedMetric { metric, name, comparison, value } => {
+                let value = metric.formatter()(*value);
+                format!("{} {}", metric.subject(name), comparison.describe(value))
+            }
             ClusterPredicate::WithSelector { .. } => self.to_sentence(),
         }
     }
@@ -140,6 +144,15 @@ impl GroupMetric {
     }
 }
 
+impl NamedMetric {
+    fn subject(self, name: &str) -> String {
+        match self {
+            NamedMetric::LostIn => format!("the number of lost records in {name}"),
+            NamedMetric::Outage => format!("the longest outage of {name}"),
+        }
+    }
+}
+
 impl ClusterMetric {
     fn subject(self) -> &'static str {
         match self {
@@ -153,6 +166,8 @@ impl ClusterMetric {
             ClusterMetric::Duplicated => "the number of duplicated records",
             ClusterMetric::Reordered => "the number of records out of order",
             ClusterMetric::UnderReplicated => "the number of under-replicated partitions",
+            ClusterMetric::UnderMinIsr => "the number of partitions below min.insync.replicas",
+            ClusterMetric::Offline => "the number of offline partitions",
             ClusterMetric::Leaderless => "the number of partitions without a leader",
             ClusterMetric::Faults => "the number of active faults",
             ClusterMetric::QuorumEpoch => "the epoch of the quorum",

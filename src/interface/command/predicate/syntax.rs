@@ -1,17 +1,19 @@
 //! Parses and writes the text of a condition.
 
 use super::{
-    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric,
+    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, NamedMetric, PartitionMetric,
     PipelinePredicateDirection, PredicateGroupState, ReplicaListKind, RequestCountCondition,
     SUBJECTS, format_broker_suffix, format_names, format_optional_id,
 };
 use crate::BrokerSelector;
 use crate::client_faults::parse_client_api;
 use crate::quoting::{phrase_word, split_phrase, unquoted_chars};
+use crate::units::{format_duration_arg, parse_duration};
 use crate::values::join_ids_or_none;
 use crate::values::{parse_broker_id, parse_broker_ids};
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 /// The signs with which conditions are written.
 pub(crate) const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
@@ -91,6 +93,22 @@ impl FromStr for ClusterPredicate {
             ["requests", ..] => Err(format!(
                 "`{text}`: name a client id and an API, as in requests billing Produce > 5"
             )),
+            [words @ .., name] if let Ok(metric) = words.join(" ").parse::<NamedMetric>() => {
+                Ok(ClusterPredicate::NamedMetric {
+                    metric,
+                    name: if metric.is_of_topic() {
+                        crate::parse_topic_name(name)?
+                    } else {
+                        (*name).to_owned()
+                    },
+                    comparison,
+                    value: if metric.is_duration() {
+                        parse_milliseconds(value)?
+                    } else {
+                        parse_number(value)?
+                    },
+                })
+            }
             [word, rest @ ..] => parse_metric(text, (word, rest), comparison, value),
             [] => Err(unknown_subject_error(&subject)),
         }
@@ -173,6 +191,12 @@ fn split_comparison(text: &str) -> Result<(String, ComparisonOp, &str), String> 
         .find_map(longest_sign_at)
         .or_else(|| text.char_indices().find_map(longest_sign_at));
     let Some((at, sign, comparison)) = found else {
+        if ["healthy", "ready", "recovered"].contains(&text.trim()) {
+            return Err(format!(
+                "`{text}` is not a condition: write under-replicated = 0, which holds when every \
+                 replica is in sync, or offline = 0"
+            ));
+        }
         return Err(format!(
             "`{text}` is not a condition: write leader orders-0 = 2, isr orders-0 = 1,2 or lost = 0"
         ));
@@ -201,8 +225,25 @@ fn parse_number<T: FromStr>(text: &str) -> Result<T, String> {
     text.replace(['_', ','], "").parse().map_err(|_| format!("`{text}` is not a number"))
 }
 
+fn parse_milliseconds(text: &str) -> Result<u64, String> {
+    let duration = parse_duration(text)?;
+    match u64::try_from(duration.as_millis()) {
+        Ok(milliseconds) if Duration::from_millis(milliseconds) == duration => Ok(milliseconds),
+        Ok(_) => Err(format!("`{text}` is not a whole number of milliseconds")),
+        Err(_) => Err(format!("`{text}` is too long")),
+    }
+}
+
+/// The error for an unknown subject, or for a known one with the wrong words after it.
 fn unknown_subject_error(subject: &str) -> String {
-    format!("`{subject}` is not a subject of conditions: {}", SUBJECTS.join(", "))
+    let first_word = subject.split(' ').next();
+    let examples = crate::manual::CONDITIONS.iter().map(|(example, _)| *example);
+    let similar = Vec::from_iter(examples.filter(|one| one.split(' ').next() == first_word));
+
+    if similar.is_empty() {
+        return format!("`{subject}` is not a subject of conditions: {}", SUBJECTS.join(", "));
+    }
+    format!("`{subject}` is not a subject of conditions: write {}", similar.join(", or "))
 }
 
 impl fmt::Display for ClusterPredicate {
@@ -269,6 +310,14 @@ impl fmt::Display for ClusterPredicate {
             }
             ClusterPredicate::ClusterMetric { count, comparison, value } => {
                 write!(f, "{} {comparison} {value}", count.name())
+            }
+            ClusterPredicate::NamedMetric { metric, name, comparison, value } => {
+                write!(f, "{} {} {comparison} ", metric.name(), phrase_word(name))?;
+                if metric.is_duration() {
+                    f.write_str(&format_duration_arg(Duration::from_millis(*value)))
+                } else {
+                    write!(f, "{value}")
+                }
             }
         }
     }

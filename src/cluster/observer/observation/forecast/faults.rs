@@ -307,9 +307,6 @@ impl Forecaster<'_> {
     }
 
     pub(super) fn predict_start(&self, brokers: &[BrokerId]) -> Option<PredictedCommandEffect> {
-        if brokers.is_empty() {
-            return rejection_effect("no broker is down");
-        }
         for id in brokers {
             match self.brokers.get(*id).map(|node| &node.host_state) {
                 Some(BrokerState::Suspended) => {

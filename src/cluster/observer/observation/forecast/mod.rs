@@ -14,7 +14,6 @@ use super::coordinators::format_member_count;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::observation::ObservedClusterInfo;
 use crate::observation::active_faults::ObservedFaults;
-use crate::observation::broker_resolver::BrokerResolver;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::controller::ObservedController;
 use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
@@ -22,6 +21,7 @@ use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use faults::Outage;
 use kafkarium_base::format::format_bytes;
+use kafkarium_command::predicate::ClusterFacts;
 use kafkarium_command::resolve_selector;
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{
@@ -105,7 +105,7 @@ pub(crate) struct Forecaster<'a> {
     partitions: &'a ObservedPartitions,
     coordinated: &'a CoordinatorSnapshots,
     faults: &'a ObservedFaults,
-    resolver: BrokerResolver<'a>,
+    facts: &'a dyn ClusterFacts,
 }
 
 impl<'a> Forecaster<'a> {
@@ -120,8 +120,12 @@ impl<'a> Forecaster<'a> {
             partitions: &observer.partitions,
             coordinated: observer.coordinators.snapshots(),
             faults: &observer.faults,
-            resolver: BrokerResolver::new(observer),
+            facts: observer,
         }
+    }
+
+    fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        kafkarium_command::resolve_brokers(self.facts, selector)
     }
 
     /// The effect of a command now. `None`: none worth a mention.
@@ -147,8 +151,7 @@ impl<'a> Forecaster<'a> {
             }
 
             Command::Link(LinkFaultCommand::Cut { .. } | LinkFaultCommand::Hold { .. }) => {
-                match resolve_selector(command.clone(), |rack| self.resolver.resolve_brokers(rack))
-                {
+                match resolve_selector(command.clone(), |rack| self.resolve_brokers(rack)) {
                     Ok(Command::Link(resolved)) => self.predict_link_cut(resolved.link_selector()),
                     Ok(_) => None,
                     Err(reason) => rejection_effect(&reason),
@@ -183,7 +186,7 @@ impl<'a> Forecaster<'a> {
             Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
                 let resolve = |selector: &BrokerSelector| match selector.ids() {
                     Some(ids) => Ok(ids.to_vec()),
-                    None => self.resolver.resolve_brokers(selector),
+                    None => self.resolve_brokers(selector),
                 };
                 match to.iter().map(resolve).collect::<Result<Vec<_>, _>>() {
                     Ok(ids) => self.predict_reassignment(partitions, &ids.concat()),
@@ -225,7 +228,7 @@ impl<'a> Forecaster<'a> {
         selector: &BrokerSelector,
         predict: impl FnOnce(&[BrokerId]) -> Option<PredictedCommandEffect>,
     ) -> Option<PredictedCommandEffect> {
-        match self.resolver.resolve_brokers(selector) {
+        match self.resolve_brokers(selector) {
             Ok(brokers) => predict(&brokers),
             Err(reason) => rejection_effect(&reason),
         }
@@ -242,7 +245,6 @@ impl<'a> Forecaster<'a> {
 
         match command {
             Command::Cert(CertCommand::Expire { who: selector }) => match self
-                .resolver
                 .resolve_brokers(selector)
             {
                 Ok(ids) => predicted_effect(
@@ -399,7 +401,7 @@ impl<'a> Forecaster<'a> {
     }
 
     fn predict_resume(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
-        let brokers = match self.resolver.resolve_brokers(selector) {
+        let brokers = match self.resolve_brokers(selector) {
             Ok(brokers) => brokers,
             Err(reason) => return rejection_effect(&reason),
         };
@@ -417,7 +419,7 @@ impl<'a> Forecaster<'a> {
 
     /// The effect of removing brokers, which is refused for a voter and for a broker with replicas.
     fn predict_broker_removal(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
-        let down = match self.resolver.resolve_brokers(selector) {
+        let down = match self.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
         };

@@ -313,12 +313,11 @@ impl Forecaster<'_> {
             );
         }
 
-        let command = match resolve_selector(command.clone(), |selector| {
-            self.resolver.resolve_brokers(selector)
-        }) {
-            Ok(command) => command,
-            Err(reason) => return rejection_effect(&reason),
-        };
+        let command =
+            match resolve_selector(command.clone(), |selector| self.resolve_brokers(selector)) {
+                Ok(command) => command,
+                Err(reason) => return rejection_effect(&reason),
+            };
         let (request, moving) = ReassignmentGoal::from_command(&command)?;
 
         let plan = match self.cluster_placement().plan(&request, moving) {

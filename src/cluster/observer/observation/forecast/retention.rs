@@ -42,7 +42,7 @@ impl Forecaster<'_> {
                 ConfigResource::Topic(name)
             }
             ConfigResourceArg::Broker(selector) => {
-                match self.resolver.resolve_brokers(&selector).as_deref() {
+                match self.resolve_brokers(&selector).as_deref() {
                     Ok([id]) => ConfigResource::Broker(*id),
                     _ => return false,
                 }

@@ -90,6 +90,7 @@ impl Observer {
             }
         }
 
+        self.partitions.longest_outages.forget(&topic.name);
         self.metadata.record_deleted_topic(topic.name.clone());
     }
 

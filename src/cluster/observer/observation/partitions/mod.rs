@@ -330,6 +330,11 @@ pub(crate) struct ObservedPartitions {
     /// Whether `min.insync.replicas` also counts where it exceeds the number of replicas.
     #[serde(skip)]
     pub(super) has_unlimited_min_isr: bool,
+    /// The topics whose settings an attached cluster has returned.
+    #[serde(skip)]
+    pub(super) described_topics: Arc<BTreeSet<String>>,
+    #[serde(skip)]
+    pub(super) longest_outages: super::longest_outages::LongestOutages,
     /// How many rows were built or compared for views. A test compares it with the size of the
     /// window.
     #[serde(skip)]

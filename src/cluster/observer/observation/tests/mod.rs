@@ -7,9 +7,7 @@ use crate::observation::snapshot_planner::{ATTENTION_MAX, ROUND_ROBIN_PARTITIONS
 use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource as _, PartitionMetric, ReplicaListKind,
-};
+use kafkarium_command::predicate::{ClusterFacts as _, ClusterMetric, PartitionMetric};
 use kafkarium_command::{
     Acks, BrokerSelector, CommandCompletionSource as _, PartitionArg, complete, parse_line,
 };
@@ -713,7 +711,7 @@ fn predicates_use_only_known_values() {
     assert_eq!(observer.leader(&named("orders-0")), Some(Some(broker_id(1))));
     assert_eq!(observer.leader(&named("nothing-0")), None);
     assert_eq!(
-        observer.replica_list(ReplicaListKind::Isr, &named("orders-0")),
+        observer.partition_facts(&named("orders-0")).map(|facts| facts.isr.to_vec()),
         Some(vec![broker_id(1), broker_id(2), broker_id(3)])
     );
     assert_eq!(
@@ -726,12 +724,12 @@ fn predicates_use_only_known_values() {
     );
     assert_eq!(
         (
-            observer.cluster_metric(ClusterMetric::Alive),
-            observer.cluster_metric(ClusterMetric::Leaderless)
+            ClusterMetric::Alive.read(observer).least(),
+            ClusterMetric::Leaderless.read(observer).least()
         ),
         (Some(2), Some(1))
     );
-    assert_eq!(observer.cluster_metric(ClusterMetric::Lost), None, "there is no ledger");
+    assert_eq!(ClusterMetric::Lost.read(observer).least(), None, "there is no ledger");
     assert_eq!(observer.resolve_brokers(&BrokerSelector::Killed), Ok(vec![broker_id(2)]));
     assert_eq!(observer.resolve_brokers(&BrokerSelector::Controller), Ok(vec![broker_id(1)]));
     assert_eq!(
@@ -842,7 +840,7 @@ fn a_lost_record_is_shown_with_its_rule_and_a_gap_makes_counts_unknown() {
         (Some(2), "acks=1 and the leader was replaced", 4)
     );
     assert!(view.timeline.events.iter().any(|event| event.kind == TimelineEventKind::RecordsLost));
-    assert_eq!(host.observer.cluster_metric(ClusterMetric::Lost), Some(2));
+    assert_eq!(ClusterMetric::Lost.read(&host.observer).least(), Some(2));
     host.observer.record_event_gap();
     host.advance(1_000);
     host.observer.record_event_gap();
@@ -850,7 +848,7 @@ fn a_lost_record_is_shown_with_its_rule_and_a_gap_makes_counts_unknown() {
         host.view().ledger.and_then(|ledger| ledger.unknown_since_ms),
         Some(host.now_ms - 1_000)
     );
-    assert_eq!(host.observer.cluster_metric(ClusterMetric::Lost), None);
+    assert_eq!(ClusterMetric::Lost.read(&host.observer).least(), None);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::world::{World, wall_time};
 use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::StartOffset;
-use kafkarium_command::predicate::ClusterMetric;
+use kafkarium_command::predicate::{LossScope, RecordMetric};
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, Entrance,
     LoadControlAction, ProduceRecordsCommandArgs, Reply,
@@ -289,7 +289,7 @@ impl SimTimeline {
         };
         let faults =
             world.faults.list(&world.links, world.now).into_iter().flat_map(|fault| fault.ids);
-        let lost = world.count_in_logs(ClusterMetric::Lost).map_or(0, |lost| lost.count);
+        let lost = world.count_in_logs(RecordMetric::Lost(LossScope::All)).least().unwrap_or(0);
         ClusterInventory::collect(world, workload, faults.collect(), lost)
     }
 }

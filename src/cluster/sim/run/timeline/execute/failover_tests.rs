@@ -334,7 +334,9 @@ fn a_change_without_a_response_is_read_back_and_not_made_twice() {
 #[ignore = "slow"]
 fn a_list_names_a_silent_broker_and_has_the_groups_of_the_others() {
     let mut cluster = new_cluster();
-    let coordinator = super::find_coordinator(cluster.world(), "billing").expect("a coordinator");
+    let coordinator = cluster
+        .resolve_brokers(&"coordinator of billing".parse().expect("a selector"))
+        .expect("a coordinator")[0];
     let silent = coordinator.0 % 4 + 1;
     run_script_in(
         &mut cluster,

@@ -18,9 +18,7 @@ use kafkarium_cluster::execute::{
     HostLifecycle, HostNodes, HostQueries, HostTime, ObservationTime,
 };
 use kafkarium_command::client_faults::ClientRequestCounts;
-use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, PredicateResult, RecordCount,
-};
+use kafkarium_command::predicate::{ClusterFacts, Count, PredicateResult, RecordMetric};
 use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, ElectCommand, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -165,7 +163,7 @@ impl HostQueries for SimTimeline {
     fn query_state<T>(
         &mut self,
         _: &ClusterReportScope,
-        query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
+        query: impl FnOnce(&dyn ClusterFacts) -> T,
     ) -> T {
         query(self.world())
     }
@@ -174,7 +172,7 @@ impl HostQueries for SimTimeline {
         self.world().check_predicate(predicate)
     }
 
-    fn count_in_logs(&mut self, metric: ClusterMetric) -> Option<RecordCount> {
+    fn count_in_logs(&mut self, metric: RecordMetric) -> Count {
         self.world().count_in_logs(metric)
     }
 

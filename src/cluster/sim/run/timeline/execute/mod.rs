@@ -28,14 +28,13 @@ use kafkarium_command::limits::SIMULATED_BYTES;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::controller::image::MetadataImage;
 pub(crate) use query::newest_image;
-use query::{awaits_coordinator, find_coordinator};
 
 use crate::run::timeline::SimTimeline;
 use crate::world::{SimProcessState, World, wall_time};
 use kafkarium_admin::{TopicLookup, Transport};
 use kafkarium_base::time::Instant;
 use kafkarium_client::DestinationBroker;
-use kafkarium_command::predicate::ClusterPredicateValueSource;
+use kafkarium_command::predicate::ClusterFacts;
 use kafkarium_command::{
     BrokerSelector, Command, DiskFaultCommand, ElectCommand, ProduceOrStopCommand, Reply,
     TopicCommand, resolve_selector,
@@ -145,44 +144,7 @@ pub(crate) fn resolve_brokers(
     world: &World,
     selector: &BrokerSelector,
 ) -> Result<Vec<BrokerId>, String> {
-    let ids = match selector {
-        BrokerSelector::Ids(ids) => match ids.iter().find(|id| !world.nodes.contains_key(id)) {
-            Some(unknown) => return Err(format!("there is no broker {unknown}")),
-            None => ids.clone(),
-        },
-        BrokerSelector::LeaderOf(partition) => match world.leader(partition) {
-            Some(Some(leader)) => vec![leader],
-            Some(None) => return Err(format!("{partition} has no leader")),
-            None => return Err(format!("there is no partition {partition}")),
-        },
-        BrokerSelector::ReplicasOf(replicas, partition) => replicas.select(partition, world)?,
-        BrokerSelector::Nodes => world.nodes.keys().copied().collect(),
-        BrokerSelector::Controller => match world.controller().flatten() {
-            Some(broker) => vec![broker],
-            None => return Err("there is no controller now".to_owned()),
-        },
-        BrokerSelector::CoordinatorOf(name) => vec![find_coordinator(world, name)?],
-        BrokerSelector::Rack(rack) => {
-            rack.select(world.nodes.iter().map(|(id, node)| (*id, node.config.rack.as_deref())))?
-        }
-        BrokerSelector::Controllers => world
-            .nodes
-            .iter()
-            .filter(|(id, node)| node.config.initial_voters.contains_key(id))
-            .map(|(id, _)| *id)
-            .collect(),
-        BrokerSelector::Suspended => {
-            let suspended =
-                world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::Suspended);
-            suspended.map(|(id, _)| *id).collect()
-        }
-        BrokerSelector::Killed => {
-            let dead = world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::Off);
-            dead.map(|(id, _)| *id).collect()
-        }
-    };
-
-    if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
+    kafkarium_command::resolve_brokers(world, selector)
 }
 
 /// The command with the ids of its brokers. If there is no leader, controller or coordinator now,
@@ -210,18 +172,7 @@ pub(crate) fn resolve_command_brokers(
 pub(crate) fn awaits_election(world: &World, command: &Command) -> bool {
     let mut awaits = false;
     let _ = resolve_selector(command.clone(), |selector| {
-        awaits |= match selector {
-            BrokerSelector::Controller => world.controller().flatten().is_none(),
-            BrokerSelector::LeaderOf(partition) => world.leader(partition) == Some(None),
-            BrokerSelector::CoordinatorOf(name) => awaits_coordinator(world, name),
-            BrokerSelector::Ids(_)
-            | BrokerSelector::Rack(_)
-            | BrokerSelector::ReplicasOf(..)
-            | BrokerSelector::Nodes
-            | BrokerSelector::Controllers
-            | BrokerSelector::Suspended
-            | BrokerSelector::Killed => false,
-        };
+        awaits |= kafkarium_command::awaits_election(world, selector);
         resolve_brokers(world, selector)
     });
     awaits
@@ -347,7 +298,7 @@ impl SimTransport<'_> {
                 self.next += 1;
                 // Without a controller there is no failover to wait for. Lessons about a lost
                 // quorum depend on the time at which the command ends.
-                let is_retriable = self.timeline.world().controller().flatten().is_some();
+                let is_retriable = self.timeline.world().controller().is_some();
                 let reason = format!("broker {broker} does not answer");
                 return Err(ClientRequestError {
                     is_retriable,

@@ -1,4 +1,4 @@
-//! The values for conditions in a simulated cluster, at the present moment.
+//! The facts for conditions and selectors in a simulated cluster, at the present moment.
 //!
 //! Invariants: metadata is that of the broker that has applied most of it, or had before the last
 //! one stopped. The functions are those of a live cluster (`engine/controller/partition_health.rs`,
@@ -7,12 +7,12 @@
 
 use super::STARTUP_TIMEOUT_MS;
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
-use kafkarium_base::config::TopicConfig;
+use kafkarium_base::config::{ClusterConfig, TopicConfig};
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues,
-    OUTDATED_ISR_SESSION_TIMEOUTS, PartitionMetric, PipelinePredicateDirection, ReplicaListKind,
+    ClusterFacts, Count, DownRule, GroupPredicateValues, NodeActivity, NodeFacts, PartitionFacts,
+    PartitionMetric, PipelinePredicateDirection, RecordMetric, down_brokers,
 };
-use kafkarium_command::{BrokerSelector, CoordinatorLookup, PartitionArg, choose_coordinator};
+use kafkarium_command::{CoordinatorLookup, PartitionArg};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::configs::{min_insync_replicas, topic_config};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -26,12 +26,12 @@ use kafkarium_observer::observation::groups::{
     ReadableRecords, UncommittedPartitions, group_predicate_stats, group_state,
 };
 use kafkarium_observer::observation::shares::{self, ShareLagInput};
-use kafkarium_observer::observation::{ClusterTime, has_outdated_isr};
+use kafkarium_observer::observation::{ClusterTime, partition_facts};
 use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
 use kafkarium_observer::subscriptions::topics_of_members;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::ledger::lost_with_acks;
+use kafkarium_view::ledger::count_records;
 use kafkarium_view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
 use std::cell::LazyCell;
 use std::ops::Range;
@@ -55,12 +55,18 @@ impl World {
 
     /// The brokers that have been down for so long that an ISR which has them is outdated.
     pub(crate) fn long_down_brokers(&self) -> Vec<BrokerId> {
-        let is_long_down = |node: &SimBroker| {
-            let limit_ms =
-                OUTDATED_ISR_SESSION_TIMEOUTS * node.config.cluster.broker_session_timeout_ms;
-            node.power != SimProcessState::On && self.now >= node.down_since.plus_millis(limit_ms)
-        };
-        self.brokers().filter(|(_, node)| is_long_down(node)).map(|(id, _)| *id).collect()
+        down_brokers(self, DownRule::AfterTwoSessions)
+    }
+
+    fn facts_of<'a>(&self, name: (&'a str, i32), state: &'a PartitionState) -> PartitionFacts<'a> {
+        let min_isr = newest_image(self).zip(self.cluster_config()).map(|(image, config)| {
+            state.effective_min_isr(min_insync_replicas(image, config, name.0))
+        });
+        partition_facts(name, state, serving_leader(self, state), min_isr)
+    }
+
+    fn cluster_config(&self) -> Option<&ClusterConfig> {
+        Some(&self.nodes.values().next()?.config.cluster)
     }
 }
 
@@ -130,18 +136,6 @@ fn look_up_coordinators(world: &World, name: &str) -> [CoordinatorLookup; 2] {
             &knows_transaction,
         ),
     ]
-}
-
-/// The broker that `coordinator of NAME` means now.
-pub(super) fn find_coordinator(world: &World, name: &str) -> Result<BrokerId, String> {
-    let [group, transaction] = look_up_coordinators(world, name);
-    choose_coordinator(name, group, transaction)
-}
-
-/// Whether that depends on an election.
-pub(super) fn awaits_coordinator(world: &World, name: &str) -> bool {
-    find_coordinator(world, name).is_err()
-        && look_up_coordinators(world, name).contains(&CoordinatorLookup::NoLeader)
 }
 
 /// What clients do with topics. It includes the `requested` group even if that has no members.
@@ -264,15 +258,53 @@ fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> 
     share_leader_reports(world, group).into_iter().filter_map(shared).collect()
 }
 
-impl ClusterPredicateValueSource for World {
-    fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-        Some(serving_leader(
-            self,
-            newest_image(self)?.partition(resolve_partition_id(self, partition)?)?,
-        ))
+impl ClusterFacts for World {
+    fn session_timeout_ms(&self) -> u64 {
+        self.cluster_config().map_or(0, |config| config.broker_session_timeout_ms)
     }
 
-    fn controller(&self) -> Option<Option<BrokerId>> {
+    fn node_facts(&self) -> Vec<NodeFacts<'_>> {
+        let facts = self.nodes.iter().map(|(id, node)| NodeFacts {
+            id: *id,
+            rack: node.config.rack.as_deref(),
+            activity: match node.power {
+                SimProcessState::Off => NodeActivity::Ended,
+                SimProcessState::Suspended => NodeActivity::Suspended,
+                _ if node.config.is_dedicated_controller || self.is_serving(*id) => {
+                    NodeActivity::Responsive
+                }
+                SimProcessState::On => NodeActivity::Starting,
+            },
+            down_for_ms: self.now.as_millis().saturating_sub(node.down_since.as_millis()),
+            is_only_listed: false,
+        });
+        facts.collect()
+    }
+
+    /// A live cluster's `start` ends when the broker serves. Here time is paused meanwhile, so one
+    /// that starts counts for as long as a start can take.
+    fn alive_count(&self) -> usize {
+        let is_alive = |(id, node): &(&BrokerId, &SimBroker)| match broker_state(self, **id) {
+            Some(BrokerState::Starting) => {
+                self.now < node.started_at.plus_millis(STARTUP_TIMEOUT_MS)
+            }
+            state => state == Some(BrokerState::Running),
+        };
+        self.brokers().filter(is_alive).count()
+    }
+
+    /// Before the metadata has voters, they are those with which the cluster was made.
+    fn voters(&self) -> Vec<BrokerId> {
+        match newest_image(self) {
+            Some(image) if !image.voters.is_empty() => image.voters.keys().copied().collect(),
+            _ => {
+                let ids = self.nodes.keys().copied();
+                ids.filter(|id| self.nodes[id].config.initial_voters.contains_key(id)).collect()
+            }
+        }
+    }
+
+    fn controller(&self) -> Option<BrokerId> {
         let active = self
             .nodes
             .iter()
@@ -281,20 +313,32 @@ impl ClusterPredicateValueSource for World {
                 let broker = node.broker.as_ref().filter(|broker| broker.is_active_controller())?;
                 Some((broker.metadata_image().end_offset, *id))
             });
-        Some(active.max().map(|(_, id)| id))
+        active.max().map(|(_, id)| id)
     }
 
-    fn replica_list(
-        &self,
-        list: ReplicaListKind,
-        partition: &PartitionArg,
-    ) -> Option<Vec<BrokerId>> {
-        let state = newest_image(self)?.partition(resolve_partition_id(self, partition)?)?;
-        Some(match list {
-            ReplicaListKind::Isr => state.isr.clone(),
-            ReplicaListKind::Elr => state.elr.clone(),
-            ReplicaListKind::Replicas => state.replicas.clone(),
-        })
+    fn quorum_epoch(&self) -> Option<i32> {
+        self.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.quorum().epoch())).max()
+    }
+
+    fn look_up_coordinators(&self, name: &str) -> [CoordinatorLookup; 2] {
+        look_up_coordinators(self, name)
+    }
+
+    fn fault_count(&self) -> usize {
+        self.faults.list(&self.links, self.now).len()
+    }
+
+    fn partition_facts(&self, partition: &PartitionArg) -> Option<PartitionFacts<'_>> {
+        let topic = newest_image(self)?.topic_by_name(&partition.topic)?;
+        let state = topic.partition(partition.partition)?;
+        Some(self.facts_of((&topic.name, partition.partition), state))
+    }
+
+    fn all_partitions(&self) -> Box<dyn Iterator<Item = PartitionFacts<'_>> + '_> {
+        let partitions = newest_image(self).into_iter().flat_map(|image| image.partitions());
+        Box::new(
+            partitions.map(|(id, topic, state)| self.facts_of((&topic.name, id.partition), state)),
+        )
     }
 
     /// A value of the replica `on` a broker, or else of the leader's. Without a broker, the leader
@@ -307,124 +351,46 @@ impl ClusterPredicateValueSource for World {
     ) -> Option<i64> {
         let id = resolve_partition_id(self, partition)?;
         let state = newest_image(self)?.partition(id)?;
-        if (metric, on) == (PartitionMetric::LeaderEpoch, None) {
-            return Some(i64::from(state.leader_epoch));
-        }
-
-        let node = self.nodes.get(&on.or(state.leader)?)?;
+        let node = || self.nodes.get(&on.or(state.leader)?);
         let replica = || {
             let scope = BrokerSnapshotScope {
                 partitions: Some(vec![id]),
                 ..BrokerSnapshotScope::default()
             };
-            node.broker.as_ref()?.replica_manager().snapshot(&scope).into_iter().next()
+            node()?.broker.as_ref()?.replica_manager().snapshot(&scope).into_iter().next()
         };
 
         match metric {
-            PartitionMetric::MinIsr => {
-                let configured = min_insync_replicas(
-                    newest_image(self)?,
-                    &node.config.cluster,
-                    &partition.topic,
-                );
-                i64::try_from(state.effective_min_isr(configured)).ok()
-            }
+            PartitionMetric::MinIsr => self.partition_facts(partition)?.min_isr?.try_into().ok(),
+            PartitionMetric::LeaderEpoch if on.is_none() => Some(i64::from(state.leader_epoch)),
             PartitionMetric::LeaderEpoch => {
                 replica().map(|replica| i64::from(replica.leader_epoch))
             }
             PartitionMetric::HighWatermark => replica().map(|replica| replica.high_watermark),
             // A replica that was never written to has no log yet.
-            _ if !state.replicas.contains(&node.config.broker) => None,
+            _ if !state.replicas.contains(&node()?.config.broker) => None,
             PartitionMetric::LogEndOffset => {
-                Some(node.disk.partition_log(id).map_or(0, |log| log.end_offset))
+                Some(node()?.disk.partition_log(id).map_or(0, |log| log.end_offset))
             }
             PartitionMetric::LogStartOffset => {
-                Some(node.disk.partition_log(id).map_or(0, |log| log.start_offset))
+                Some(node()?.disk.partition_log(id).map_or(0, |log| log.start_offset))
             }
         }
-    }
-
-    /// A number about the whole cluster. Those of records are `None` until a client has written.
-    fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64> {
-        let states = || newest_image(self).into_iter().flat_map(|image| image.partitions());
-
-        let number = match metric {
-            // A live cluster's `start` ends when the broker serves; here time is paused meanwhile,
-            // so one that starts counts for as long as a start can take.
-            ClusterMetric::Alive => {
-                let is_alive = |(id, node): &(&BrokerId, &SimBroker)| match broker_state(self, **id)
-                {
-                    Some(BrokerState::Starting) => {
-                        self.now < node.started_at.plus_millis(STARTUP_TIMEOUT_MS)
-                    }
-                    state => state == Some(BrokerState::Running),
-                };
-                self.brokers().filter(is_alive).count()
-            }
-            ClusterMetric::QuorumEpoch => {
-                let epochs = self
-                    .nodes
-                    .values()
-                    .filter_map(|node| Some(node.broker.as_ref()?.quorum().epoch()));
-                return u64::try_from(epochs.max()?).ok();
-            }
-            ClusterMetric::UnderReplicated => {
-                states().filter(|(_, _, state)| state.is_under_replicated()).count()
-            }
-            ClusterMetric::Leaderless => {
-                states().filter(|(_, _, state)| serving_leader(self, state).is_none()).count()
-            }
-            ClusterMetric::Faults => self.faults.list(&self.links, self.now).len(),
-            ClusterMetric::Acked => return Some(self.ledger_report()?.counts.acked),
-            ClusterMetric::Readable => return Some(self.ledger_report()?.counts.readable),
-            ClusterMetric::Lost => {
-                return self
-                    .ledger_report()
-                    .iter()
-                    .chain(self.audited_losses())
-                    .map(|report| report.counts.lost)
-                    .max();
-            }
-            ClusterMetric::LostWithAcks(acks) => {
-                return lost_with_acks(acks, self.ledger_report().as_ref(), self.audited_losses());
-            }
-            ClusterMetric::Duplicated => return Some(self.ledger_report()?.counts.duplicated),
-            ClusterMetric::Reordered => return Some(self.ledger_report()?.counts.reordered),
-        };
-        u64::try_from(number).ok()
-    }
-
-    fn partitions_with_outdated_isr(&self) -> Vec<(&str, i32)> {
-        let down = self.long_down_brokers();
-        if down.is_empty() {
-            return Vec::new();
-        }
-
-        let partitions = newest_image(self).into_iter().flat_map(|image| image.partitions());
-        let outdated = partitions.filter(|(_, _, state)| has_outdated_isr(state, &down));
-        outdated.map(|(id, topic, _)| (topic.name.as_str(), id.partition)).collect()
-    }
-
-    fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
-        newest_image(self)?.partition(resolve_partition_id(self, partition)?)?.leader
-    }
-
-    fn counted_partitions(&self, metric: ClusterMetric) -> Vec<(&str, i32)> {
-        let partitions = newest_image(self).into_iter().flat_map(|image| image.partitions());
-        let counted = partitions.filter(|(_, _, state)| match metric {
-            ClusterMetric::UnderReplicated => state.is_under_replicated(),
-            ClusterMetric::Leaderless => serving_leader(self, state).is_none(),
-            _ => false,
-        });
-        counted.map(|(id, topic, _)| (topic.name.as_str(), id.partition)).collect()
-    }
-
-    fn select_brokers(&self, selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
-        super::resolve_brokers(self, selector).ok()
     }
 
     fn topic_config(&self, topic: &str) -> Option<TopicConfig> {
-        Some(topic_config(newest_image(self)?, &self.nodes.values().next()?.config.cluster, topic))
+        Some(topic_config(newest_image(self)?, self.cluster_config()?, topic))
+    }
+
+    fn longest_outage_ms(&self, topic: &str) -> Count {
+        match &self.observed_outages {
+            Some(outages) => Count::Exact(outages.longest_ms(topic, self.now.as_millis())),
+            None => Count::unknown("nothing observes this run"),
+        }
+    }
+
+    fn record_count(&self, metric: RecordMetric) -> Count {
+        count_records(metric, self.ledger_report().as_ref(), self.audited_losses())
     }
 
     fn reprocessed_records(&self, group: &str) -> Option<u64> {

@@ -7,7 +7,7 @@
 use crate::run::timeline::execute::newest_image;
 use crate::world::World;
 use crate::world::disk::SimDiskPartitionLog;
-use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
+use kafkarium_command::predicate::{ClusterFacts, PartitionMetric};
 use kafkarium_command::{DisplayRecord, PartitionArg};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
