@@ -251,6 +251,7 @@ mod tests {
             &records::SPEC,
             &records::RECORD_SPEC,
             &crate::screens::broker::SPEC,
+            &crate::screens::application::SPEC,
         ])
     }
 

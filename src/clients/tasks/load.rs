@@ -47,11 +47,13 @@ pub(crate) struct LoadProducerTask {
     rate: watch::Sender<RecordRate>,
     status: Arc<Mutex<BackgroundProducerStatus>>,
     source: LoadRecordSource,
+    id: WorkloadId,
+    shared: Arc<WorkloadShared>,
 }
 
 impl Drop for LoadProducerTask {
     fn drop(&mut self) {
-        self.task.abort();
+        self.abort();
     }
 }
 
@@ -75,7 +77,7 @@ impl LoadProducerTask {
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
         let client_id = load.client_id.clone();
         let run = LoadTaskRunner {
-            shared,
+            shared: Arc::clone(&shared),
             source: source.clone(),
             status: Arc::clone(&status),
             stopped,
@@ -84,7 +86,7 @@ impl LoadProducerTask {
             client_id,
         };
         let task = runtime.spawn(run.run(load));
-        LoadProducerTask { task, stop, action, rate, status, source }
+        LoadProducerTask { task, stop, action, rate, status, source, id, shared }
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -130,6 +132,7 @@ impl LoadProducerTask {
     pub(crate) fn abort(&self) {
         self.stop.send_replace(true);
         self.task.abort();
+        lock_ignoring_poison(&self.shared.ledger).abandon_waiting_records(self.id, wall_ms());
     }
 }
 
@@ -325,12 +328,12 @@ impl LoadTaskRunner {
 
             let speed = *lock_ignoring_poison(&self.shared.speed);
             driver.client.send_due_records(now, wall_ms(), speed, usize::from(is_ready));
-            if driver.client.is_done(now) {
-                return;
+            let is_done = driver.client.is_done(now);
+            if !is_done {
+                let wait = driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT);
+                driver.step(wait).await;
             }
 
-            let wait = driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT);
-            driver.step(wait).await;
             let now = Instant::from_millis(driver.now_ms());
             driver.client.report_deliveries(
                 now,
@@ -338,6 +341,9 @@ impl LoadTaskRunner {
                 &mut |_| {},
             );
             *lock_ignoring_poison(&self.status) = driver.client.status;
+            if is_done {
+                return;
+            }
         }
     }
 }

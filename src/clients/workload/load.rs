@@ -16,8 +16,9 @@ use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_client::{Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::limits::RECORD_OVERHEAD_BYTES;
 use kafkarium_command::values::RecordRate;
-use kafkarium_command::{LoadControlAction, ProduceRecordsCommandArgs};
+use kafkarium_command::{Acks, LoadControlAction, ProduceRecordsCommandArgs};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::accounts::{LoadAccount, WaitingRecords, WriteTotals};
 use std::collections::BTreeMap;
 use std::fmt::Arguments;
 use std::time::Duration;
@@ -42,10 +43,19 @@ pub struct BackgroundProducerStatus {
     pub sent: u64,
     /// Of those, acknowledged.
     pub acked: u64,
-    /// Of those, given up.
+    /// Of those, given up, or abandoned at its end.
     pub failed: u64,
     /// Records that were due and not sent, because too many were in flight.
     pub skipped: u64,
+}
+
+/// A record without a result.
+#[derive(Debug, Clone)]
+struct SentRecord {
+    /// Its number in the load.
+    number: u64,
+    topic: String,
+    sent_at: Instant,
 }
 
 /// A background producer with a constant rate, which reports each record to the ledger.
@@ -71,8 +81,11 @@ pub struct LoadProducer {
     stopped_at: Option<Instant>,
     is_killed: bool,
     last_number: u64,
-    /// The producer's record numbers, each with the load's number and the topic.
-    in_flight: BTreeMap<u64, (u64, String)>,
+    /// By the producer's record numbers, which rise with time.
+    in_flight: BTreeMap<u64, SentRecord>,
+    is_idempotent: bool,
+    /// The wall clock at time 0, in milliseconds since 1970 UTC.
+    start_wall_ms: i64,
     /// Topics that are gone, and when they are tried again.
     missing_topics: BTreeMap<String, Instant>,
     /// How it is doing.
@@ -102,6 +115,8 @@ impl LoadProducer {
         LoadProducer {
             name: name.to_owned(),
             client_id: format!("kafkarium-{name}"),
+            is_idempotent: options.is_idempotent && source.acks() == Acks::All,
+            start_wall_ms: 0,
             producer: Producer::new(options),
             rate: source.rate(),
             pacer: RecordPacer::new(source.rate().interval()),
@@ -191,6 +206,7 @@ impl LoadProducer {
         speed: ClockSpeed,
         positions: usize,
     ) {
+        self.start_wall_ms = wall_ms.saturating_sub_unsigned(now.as_millis());
         if self.stopped_at.is_some() || now < self.next_send_at {
             return;
         }
@@ -263,20 +279,24 @@ impl LoadProducer {
         let sent = self.producer.send(now.as_millis(), record);
         // The producer counts what it was given; the tag counts what was due. They differ by what
         // was skipped.
-        self.in_flight.insert(sent, (self.last_number, topic));
+        self.in_flight.insert(sent, SentRecord { number: self.last_number, topic, sent_at: now });
         self.status.sent += 1;
         true
     }
 
-    /// Reports the results of records to the ledger, and failed records to `log`.
+    /// Reports the results of records to the ledger, and failed records to `log`. Once the load is
+    /// done, the records without a result count as failed.
     pub fn report_deliveries(
         &mut self,
         now: Instant,
         ledger: &mut Ledger,
         log: &mut dyn FnMut(Arguments),
     ) {
+        let mut sent_times = Vec::new();
         for delivery in self.producer.take_delivery_reports() {
-            let Some((number, topic)) = self.in_flight.remove(&delivery.record) else { continue };
+            let Some(record) = self.in_flight.remove(&delivery.record) else { continue };
+            let SentRecord { number, topic, sent_at } = record;
+            sent_times.push(sent_at);
             match (&delivery.partition, &delivery.outcome) {
                 (Some(partition), Ok(offset)) => {
                     self.status.acked += 1;
@@ -293,6 +313,49 @@ impl LoadProducer {
                 }
             }
         }
+
+        if self.is_done(now) {
+            let abandoned = std::mem::take(&mut self.in_flight);
+            self.status.failed += abandoned.len() as u64;
+            sent_times.extend(abandoned.values().map(|record| record.sent_at));
+        }
+        self.update_account(now, &sent_times, ledger);
+    }
+
+    /// Brings its account up to date. `sent_times` are those of the records that have just got
+    /// their result.
+    fn update_account(&self, now: Instant, sent_times: &[Instant], ledger: &mut Ledger) {
+        let acks = self.source.acks();
+        let open = || LoadAccount {
+            totals: WriteTotals {
+                acks: [acks].into(),
+                is_idempotent: self.is_idempotent,
+                ..WriteTotals::default()
+            },
+            topics: self.topics().into_iter().collect(),
+            ..LoadAccount::default()
+        };
+        let Some(account) = ledger.account_mut(self.id, &self.name, open) else { return };
+
+        account.failed = self.status.failed + self.status.skipped;
+        if acks == Acks::None {
+            account.totals.sent_without_acks = self.status.acked;
+        } else {
+            account.totals.acked = self.status.acked;
+            for together in sent_times.chunk_by(|one, next| one == next) {
+                let latency_ms = now.as_millis().saturating_sub(together[0].as_millis());
+                account.totals.latency.add(latency_ms, together.len() as u64, self.wall_ms(now));
+            }
+        }
+
+        account.waiting = self.in_flight.first_key_value().map(|(_, oldest)| WaitingRecords {
+            records: self.in_flight.len() as u64,
+            since_wall_ms: self.wall_ms(oldest.sent_at),
+        });
+    }
+
+    fn wall_ms(&self, at: Instant) -> i64 {
+        self.start_wall_ms.saturating_add_unsigned(at.as_millis())
     }
 
     /// The same load for the simulator.

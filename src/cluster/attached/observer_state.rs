@@ -254,6 +254,7 @@ impl AttachedObserverState {
         }
 
         self.observer.set_own_clients(workload.own_clients());
+        self.observer.set_load_accounts(workload.with_ledger(|ledger| ledger.load_accounts()));
         self.observer.sample_charts();
         let deleted = self.observer.take_deleted_topics();
         if deleted.is_empty() {

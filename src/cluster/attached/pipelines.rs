@@ -1,7 +1,7 @@
 //! Which groups read which topics of an attached cluster. Clients cannot see its producers.
 
 use super::handle::AttachedCluster;
-use kafkarium_cluster::execute::pipelines;
+use kafkarium_cluster::execute::pipelines::{self, PipelinesReport};
 use kafkarium_command::{Reply, ShowPipelineRecordsArgs};
 use kafkarium_view::TopicTailRequest;
 
@@ -22,10 +22,14 @@ impl AttachedCluster {
         drop(observed);
         self.wait_for_responses();
 
-        let graph = self.inner.lock_state().observer.pipeline_graph_with(name);
+        let observed = self.inner.lock_state();
+        let observer = &observed.observer;
+        let report = PipelinesReport::new(observer.pipeline_graph_with(name), name, observer);
+        drop(observed);
+
         let read = &mut |request: &TopicTailRequest, max| {
             self.inner.workload.read_existing_records(request, max)
         };
-        pipelines::execute_pipelines(&graph, name, records_args, read).unwrap_or_else(Reply::from)
+        pipelines::execute_pipelines(&report, name, records_args, read).unwrap_or_else(Reply::from)
     }
 }

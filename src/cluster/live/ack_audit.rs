@@ -37,6 +37,12 @@ impl Supervisor {
             *unfinished = None;
         }
 
+        self.confirm_audit();
+    }
+
+    /// Lets the observer note if the logs of all present leaders have been checked.
+    pub(super) fn confirm_audit(&self) {
+        let audit = &self.host.ack_audit;
         let mut observed = self.host.lock_observer();
         observed.observer.confirm_audit(|epoch_of| audit.lock().has_checked_epochs(epoch_of));
     }

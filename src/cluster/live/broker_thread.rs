@@ -33,9 +33,9 @@ use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::{BrokerEvent, EventKind, FencingReason, QuorumRole};
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_faults::DiskFaults;
-use kafkarium_observer::client_counters::ClientTrafficCounters;
+use kafkarium_observer::client_counters::{ClientTrafficCounters, ResponseContext};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
-use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{
     BrokerStore, CrashKind, MemoryStore, StorageThreadEvent, StoreError, StoreEventCallback,
@@ -428,9 +428,7 @@ impl BrokerThread {
                     }
                 }
                 PriorityMailboxMessage::Snapshot { scope, reply } => {
-                    self.service.add_client_reports(
-                        self.client_counters.take_reports(self.host.clock.now()),
-                    );
+                    self.hand_over_client_reports();
 
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         // The caller may have given up.
@@ -519,7 +517,7 @@ impl BrokerThread {
         self.blocked_produces.retain(|pending| pending.connection.id != id);
         self.held.retain(|pending| pending.connection.id != id);
 
-        self.client_counters.on_connection_closed(id);
+        self.host.client_reports.add(self.client_counters.on_connection_closed(id));
         self.step(None, Input::ConnectionClosed(id));
     }
 
@@ -625,7 +623,7 @@ impl BrokerThread {
             );
         }
         let is_own = header.client_id.as_deref().is_some_and(is_own_client_id);
-        let producer = AuditedProducer::of_request(request, is_own);
+        let producer = AuditedProducer::of_request(request, connection.id, is_own);
         self.in_flight
             .insert(*token, InFlightRequest { connection: Arc::clone(connection), producer });
 
@@ -775,7 +773,7 @@ impl BrokerThread {
                     if let Some(InFlightRequest { connection, .. }) = self.in_flight.remove(&token)
                     {
                         self.intercept_response(token, None);
-                        self.record_response(connection.id, token, None);
+                        self.record_response(connection.id, token, None, &[]);
                         connection.respond(token, None);
                     }
                 }
@@ -861,10 +859,11 @@ impl BrokerThread {
         }
 
         // Only a response that is sent acknowledges records.
+        let mut repeated = Vec::new();
         if let Response::Produce(produced) = response
             && let (Some(broker), Some(store)) = (&self.broker, &self.store)
         {
-            self.unacked.acknowledge(
+            repeated = self.unacked.acknowledge(
                 &mut self.host.ack_audit.lock(),
                 (broker, store),
                 produced,
@@ -877,30 +876,38 @@ impl BrokerThread {
             connection.login.complete();
         }
 
-        self.record_response(connection.id, token, Some(response));
+        self.record_response(connection.id, token, Some(response), &repeated);
         connection.respond(token, Some(response));
     }
 
-    /// Counts a response and its errors in the statistics of its client.
+    /// Counts a response and its errors in the statistics of its client. `repeated` are the
+    /// partitions whose batch was acknowledged before.
     fn record_response(
         &mut self,
         connection: ConnectionId,
         token: RequestToken,
         response: Option<&Response>,
+        repeated: &[PartitionId],
     ) {
-        if let Some(broker) = &self.broker {
-            let image = broker.metadata_image();
-            let now = self.host.clock.now();
-            self.client_counters.on_response(
-                RequestKey { connection, token },
-                response,
-                image,
-                now,
-            );
-            for error in self.client_counters.errors_in(connection, self.id, response, image) {
-                self.host.lock_client_errors().record(error, now);
-            }
+        let Some(broker) = &self.broker else { return };
+        let now = self.host.clock.now();
+        let wall_ms = self.host.clock.wall_time(0).0;
+        let image = broker.metadata_image();
+        let cx = ResponseContext { broker: self.id, image, now, wall_ms, repeated };
+
+        let counted =
+            self.client_counters.on_response(RequestKey { connection, token }, response, cx);
+        for error in counted.errors {
+            self.host.lock_client_errors().record(error, now);
         }
+        // The host can find the process of a producer only while its connection is open.
+        if counted.is_first_write {
+            self.host.client_reports.add(self.client_counters.take_report(connection, now));
+        }
+    }
+
+    fn hand_over_client_reports(&mut self) {
+        self.host.client_reports.add(self.client_counters.take_reports(self.host.clock.now()));
     }
 
     fn close_connection(&self, id: ConnectionId) {
@@ -962,6 +969,7 @@ impl BrokerThread {
 
     /// Ends the broker, as requested or after a failure.
     fn exit(mut self, loop_exit: BrokerLoopExit) -> BrokerThreadResult {
+        self.hand_over_client_reports();
         self.close_connections(&loop_exit);
         self.mailbox.close();
         if let Some(broker) = &self.broker {

@@ -71,6 +71,7 @@ impl ClientProcessResolver {
 
         for report in new.iter_mut().filter(|report| unresolved.contains(&report.connection)) {
             self.waiting.push(report.clone());
+            report.awaits_process = true;
             // These wait, because only the process shows which group a fetch belongs to.
             report.first_fetches.clear();
         }
@@ -246,21 +247,14 @@ mod tests {
 
     #[test]
     fn a_report_is_counted_before_the_search_for_its_process() {
-        let reports = vec![ConnectionTrafficReport {
-            connection: ConnectionId(1),
-            identity: Arc::default(),
-            flows: BTreeMap::new(),
-            pause_ms: 0,
-            throttle_ms: 5,
-            measured: None,
-            read_replicas: Vec::new(),
-            first_fetches: Vec::new(),
-        }];
+        let report = ConnectionTrafficReport::new(ConnectionId(1), Arc::default());
+        let reports = vec![ConnectionTrafficReport { throttle_ms: 5, ..report }];
         let next_scan = Some(Instant::now() + Duration::from_secs(3_600));
         let mut resolver = ClientProcessResolver { next_scan, ..ClientProcessResolver::default() };
 
         let before = resolver.resolve_reports(reports.clone(), &BTreeMap::new());
-        assert_eq!((&before.new, before.resolved.len()), (&reports, 0));
+        let waiting = ConnectionTrafficReport { awaits_process: true, ..reports[0].clone() };
+        assert_eq!((before.new, before.resolved.len()), (vec![waiting], 0));
 
         resolver.next_scan = None;
         let after = resolver.resolve_reports(Vec::new(), &BTreeMap::new());

@@ -13,6 +13,7 @@ use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::is_broker_alive;
 use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
+use kafkarium_cluster::execute::pipelines::PipelinesReport;
 use kafkarium_cluster::execute::{
     AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
     ClusterCommandHost, CommandError, ExecutedCommand, FaultEvent, HostClients, HostFaults,
@@ -37,8 +38,7 @@ use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::{Caller, ClusterReportScope};
 use kafkarium_view::command_history::CommandHistoryEntry;
 use kafkarium_view::{
-    NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate,
-    TopicTailRequest,
+    NewScramCredential, PartitionDetailRequest, PartitionDetailView, TailUpdate, TopicTailRequest,
 };
 use kafkarium_workload::commands::WorkloadLauncher;
 use serde_json::Value;
@@ -332,13 +332,20 @@ impl HostQueries for LiveCluster {
         stores.filter(|(_, store)| store.disk_shortage().is_some()).map(|(id, _)| id).collect()
     }
 
-    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph {
+    fn pipelines_report(&mut self, name: Option<&str>) -> PipelinesReport {
+        // Without a console, nothing else looks for lost records.
+        if name.is_some() {
+            self.inner.audit_acked_records();
+            self.inner.confirm_audit();
+        }
+
         self.poll_until(RATES_TIMEOUT, |cluster| {
             cluster.inner.refresh_group_snapshots(None);
+            let has_processes = name.is_none() || !cluster.inner.awaits_client_processes();
             let observer = &cluster.inner.host.lock_observer().observer;
             Polled {
-                is_done: observer.has_client_rates(),
-                value: observer.pipeline_graph_with(group),
+                is_done: observer.has_client_rates() && has_processes,
+                value: PipelinesReport::new(observer.pipeline_graph_with(name), name, observer),
             }
         })
     }

@@ -11,6 +11,7 @@
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
 use crate::busy_brokers::{BusyBrokerTracker, BusyReport};
+use crate::client_reports::ClientReportQueue;
 use crate::clock::LiveClock;
 use crate::fd_limit::{self, ClusterConnectionLimit};
 use crate::history::{HostHistoryEvent, LiveClusterEventHistory};
@@ -71,6 +72,8 @@ pub(crate) struct LiveHostState {
     pub wire: WireRecorder,
     /// What was acknowledged to producers.
     pub ack_audit: SharedAckAudit,
+    /// What brokers have counted of their clients.
+    pub client_reports: ClientReportQueue,
     /// Locked before the mailboxes and the clock.
     busy_brokers: Mutex<BusyBrokerTracker>,
     pub interceptor: OnceLock<Arc<dyn RequestInterceptor>>,
@@ -133,6 +136,7 @@ impl LiveHostState {
             jwks: Arc::default(),
             wire: WireRecorder::default(),
             ack_audit: SharedAckAudit::default(),
+            client_reports: ClientReportQueue::default(),
             busy_brokers: Mutex::default(),
             interceptor: OnceLock::new(),
             request_counts: Mutex::default(),

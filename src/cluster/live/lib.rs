@@ -24,7 +24,8 @@
 //!   The console enters at `backend.rs`, and HTTP at `api.rs`.
 //! - Observation: `observer_feed.rs` feeds `live_observer.rs`. `request_metrics.rs` and
 //!   `wire_capture.rs` record requests, and `client_processes.rs` finds their programs with
-//!   `procfs.rs`. `ack_audit.rs` and `shared_ack_audit.rs` look for lost records, and
+//!   `procfs.rs`. `client_reports.rs` keeps what brokers have counted of them.
+//!   `ack_audit.rs` and `shared_ack_audit.rs` look for lost records, and
 //!   `log_checks.rs` reads the logs for conditions. `events.rs` and `data_loss_notices.rs` format
 //!   events.
 //!
@@ -47,6 +48,7 @@ mod broker_thread;
 mod busy_brokers;
 mod client_link;
 mod client_processes;
+mod client_reports;
 mod clock;
 mod command_state;
 mod connection;

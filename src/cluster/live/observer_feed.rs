@@ -3,6 +3,7 @@
 //! Not here: events (`live_observer.rs`), and the resulting view (`observation`).
 
 use crate::client_processes::{ClientActivity, ClientProcessResolver};
+use crate::client_reports::HandedOverReports;
 use crate::history::HostHistoryEvent;
 use crate::live_observer::LiveObserver;
 use crate::mailbox::PriorityMailboxMessage;
@@ -15,6 +16,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::BrokerSnapshotScope;
+use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::observation::{DiskUsage, Observer, active_faults};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_storage::{BrokerStore, inspect_closed_store};
@@ -36,7 +38,8 @@ const UNOBSERVED_EVENTS_MAX: u64 = 5_000;
 const STORE_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Feeds the observer of a cluster that no console or command watches, before events or first
-/// fetches are dropped. After a gap in the events, losses would be unknown for good.
+/// fetches are dropped, and while the process of a new producer can still be found. After a gap in
+/// the events, losses would be unknown for good.
 #[derive(Default)]
 pub(super) struct ObserverCatchUp {
     checked_at: Option<Instant>,
@@ -55,7 +58,9 @@ impl ObserverCatchUp {
         let host = &supervisor.host;
         let now = host.clock.now();
         let is_behind = host.history.unobserved_count() > UNOBSERVED_EVENTS_MAX
-            || host.lock_subscriptions().awaits_start_offsets(now);
+            || host.lock_subscriptions().awaits_start_offsets(now)
+            || !host.client_reports.is_empty()
+            || supervisor.awaits_client_processes();
         // The silence of a link and the outage of a partition are measured over time, so a later
         // `status` could not find them alone.
         let has_faulty_link = host.with_link_faults(|links| links.faulty_links().next().is_some());
@@ -202,7 +207,8 @@ impl Supervisor {
             ids.into_iter().map(|id| (id, scope(&mut observed.observer, id))).collect()
         };
         let snapshots = self.fetch_snapshots(&scopes);
-        let activity = self.take_client_activity(&mut client_processes);
+        let HandedOverReports { reports, has_gap } = self.host.client_reports.take();
+        let activity = self.find_client_processes(reports, &mut client_processes);
         self.external_clients
             .store(self.count_external_clients(&client_processes), Ordering::Relaxed);
         let stores = self.store_states();
@@ -217,6 +223,7 @@ impl Supervisor {
             None => self.workload.ledger_report(|_, _| false),
         };
         let own_clients = self.workload.own_clients();
+        let load_accounts = self.workload.with_ledger(|ledger| ledger.load_accounts());
 
         let mut observed = self.host.lock_observer();
         observed.observe_new_events(&self.host.clock, &self.host.history, newest_image);
@@ -241,6 +248,9 @@ impl Supervisor {
             observed.observer.assign_client_process(report, process);
         }
         observed.observer.apply_client_counts(&activity.new, process_of);
+        if has_gap {
+            observed.observer.record_missed_client_counts();
+        }
         observed.observer.set_client_errors(self.host.lock_client_errors().clone());
         // A report that waits for the search of its process may have a first fetch.
         if !client_processes.has_pending_reports() {
@@ -260,6 +270,7 @@ impl Supervisor {
         observer.set_faults(self.host.list_faults());
         observer.set_links(links);
         observer.set_own_clients(own_clients);
+        observer.set_load_accounts(load_accounts);
         observer.sample_charts();
 
         // The ledger still counts the records of deleted topics, until the workload is told below.
@@ -310,19 +321,23 @@ impl Supervisor {
         slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address?))).collect()
     }
 
-    /// What clients did since the last call.
-    fn take_client_activity(&self, client_processes: &mut ClientProcessResolver) -> ClientActivity {
-        let services = self.socket_servers();
-        let mut activity = Vec::new();
-        for (service, _) in &services {
-            activity.append(&mut service.take_client_reports());
-        }
+    /// Whether reports wait for the search of their processes. During a refresh, none does.
+    pub(super) fn awaits_client_processes(&self) -> bool {
+        self.client_processes.try_lock().is_ok_and(|resolver| resolver.has_pending_reports())
+    }
+
+    /// Searches the processes of the connections in new reports, and in those that wait.
+    fn find_client_processes(
+        &self,
+        activity: Vec<ConnectionTrafficReport>,
+        client_processes: &mut ClientProcessResolver,
+    ) -> ClientActivity {
         if activity.is_empty() && !client_processes.has_pending_reports() {
             return ClientActivity::default();
         }
 
         let mut addrs = BTreeMap::new();
-        for (service, address) in &services {
+        for (service, address) in &self.socket_servers() {
             for (id, connection) in service.lock_connections().iter() {
                 addrs.insert(*id, connection.socket_addrs(*address));
             }

@@ -10,7 +10,6 @@ use crate::mailbox::BrokerMailbox;
 use crate::quotas::ConnectionRateLimiter;
 use crate::request_metrics::RequestMetrics;
 use kafkarium_base::config::ClusterConfig;
-use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_protocol::frame::FrameSplitter;
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::HashMap;
@@ -52,8 +51,6 @@ pub(crate) struct SocketServer {
     pub connection_limiter: ConnectionRateLimiter,
     /// Counts of its clients' requests.
     pub request_metrics: Arc<RequestMetrics>,
-    /// The activity of its clients since it was last taken.
-    client_reports: Mutex<Vec<ConnectionTrafficReport>>,
     connections: Mutex<HashMap<ConnectionId, Arc<ClientConnection>>>,
     acceptors: Mutex<Vec<AcceptorTask>>,
 }
@@ -86,7 +83,6 @@ impl SocketServer {
             idle_max,
             connection_limiter: ConnectionRateLimiter::default(),
             request_metrics: Arc::default(),
-            client_reports: Mutex::default(),
             connections: Mutex::default(),
             acceptors: Mutex::default(),
         }
@@ -97,19 +93,6 @@ impl SocketServer {
         &self,
     ) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Adds what its clients did.
-    pub(crate) fn add_client_reports(&self, mut client_reports: Vec<ConnectionTrafficReport>) {
-        self.client_reports
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .append(&mut client_reports);
-    }
-
-    /// What its clients did since the last call.
-    pub(crate) fn take_client_reports(&self) -> Vec<ConnectionTrafficReport> {
-        std::mem::take(&mut *self.client_reports.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Reads the faults of the link to the clients again.

@@ -1,4 +1,5 @@
-//! The history of the producers' rates and the groups' lags, for the charts on the timeline's axis.
+//! The history of the producers' rates and waits and of the groups' lags, for the charts on the
+//! timeline's axis and for the effects of a fault.
 //!
 //! Invariants: a time without a measurement has no value. A value that does not change needs no
 //! further memory, and all charts together have at most [`SPANS_MAX`] values.
@@ -8,26 +9,26 @@
 //! Times are milliseconds of the cluster's clock.
 
 use crate::rate_sampler::RateSampler;
-use kafkarium_view::{ChartSubject, PARTLY_SILENT, TimeColumns};
+use kafkarium_view::{ChartSubject, LatencyHistogram, PARTLY_SILENT, TimeColumns};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 /// The interval between samples. It is shorter than the fastest failover.
-const SAMPLE_MS: u64 = 500;
+pub(crate) const SAMPLE_MS: u64 = 500;
 /// A sample says nothing about the time since the one before, if that is older than this.
 const GAP_MAX_MS: u64 = 3_000;
 /// How long values are kept, unless there are too many.
-const RETENTION_MS: u64 = 900_000;
+pub(crate) const RETENTION_MS: u64 = 900_000;
 /// The most values of all charts, which take 2.4 MB.
 const SPANS_MAX: usize = 100_000;
 
 /// A value, and the time in which it held: after `from_ms`, up to `until_ms`.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-struct Span {
-    from_ms: u64,
-    until_ms: u64,
-    value: u64,
+pub(crate) struct Span {
+    pub from_ms: u64,
+    pub until_ms: u64,
+    pub value: u64,
 }
 
 /// A count of the records that a producer has written.
@@ -38,6 +39,22 @@ pub(crate) struct ProducerReading {
     pub since_ms: u64,
 }
 
+/// How the records of a producer have fared so far.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct WaitReading<'a> {
+    pub latency: &'a LatencyHistogram,
+    /// The records that it has given up, as far as that is known.
+    pub failed: u64,
+}
+
+/// The counts of a [`WaitReading`] at the last sample.
+#[derive(Debug, Clone, Copy, Default)]
+struct WaitCounts {
+    records: u64,
+    slow: u64,
+    failed: u64,
+}
+
 /// The values of all charts.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ChartHistory {
@@ -45,9 +62,11 @@ pub(crate) struct ChartHistory {
     spans: BTreeMap<ChartSubject, VecDeque<Span>>,
     /// The time of the last sample.
     sampled_ms: u64,
-    /// The count and the sampler of each producer of the last sample, by client id.
+    /// The count and the sampler of each producer of the last sample, by the name of its charts.
     #[serde(skip)]
     samplers: BTreeMap<Arc<str>, (u64, RateSampler)>,
+    #[serde(skip)]
+    wait_counts: BTreeMap<Arc<str>, WaitCounts>,
 }
 
 impl ChartHistory {
@@ -59,7 +78,40 @@ impl ChartHistory {
         at_ms >= self.sampled_ms + SAMPLE_MS
     }
 
-    /// Adds a sample that is due, of the producers by client id and the lags by group.
+    /// Adds the waits that have ended since the last sample, by the name of their charts. Called
+    /// before [`ChartHistory::sample`].
+    pub(crate) fn sample_waits(&mut self, at_ms: u64, waits: Vec<(Arc<str>, WaitReading<'_>)>) {
+        let from_ms = self.sampled_ms;
+        let span = |value| Span { from_ms, until_ms: at_ms, value };
+
+        let earlier = std::mem::take(&mut self.wait_counts);
+        for (name, WaitReading { latency, failed }) in waits {
+            let before = earlier.get(&name).copied().unwrap_or_default();
+            let now =
+                WaitCounts { records: latency.records(), slow: latency.slow_records(), failed };
+            self.wait_counts.insert(Arc::clone(&name), now);
+            // After a gap, it is not known when they have ended.
+            if at_ms - from_ms > GAP_MAX_MS {
+                continue;
+            }
+
+            if let Some(longest_ms) = latency.longest_ms_after(before.records) {
+                self.push(ChartSubject::Latency(Arc::clone(&name)), span(longest_ms));
+            }
+            if now.slow > before.slow {
+                self.push(
+                    ChartSubject::SlowRecords(Arc::clone(&name)),
+                    span(now.slow - before.slow),
+                );
+            }
+            if now.failed > before.failed {
+                self.push(ChartSubject::FailedRecords(name), span(now.failed - before.failed));
+            }
+        }
+    }
+
+    /// Adds a sample that is due, of the producers by the name of their charts and the lags by
+    /// group.
     pub(crate) fn sample(
         &mut self,
         at_ms: u64,
@@ -99,9 +151,14 @@ impl ChartHistory {
     }
 
     fn push(&mut self, subject: ChartSubject, span: Span) {
+        // Two equal counts are not the same as one.
+        let is_count =
+            matches!(subject, ChartSubject::SlowRecords(_) | ChartSubject::FailedRecords(_));
         let spans = self.spans.entry(subject).or_default();
         match spans.back_mut() {
-            Some(last) if last.value == span.value && last.until_ms == span.from_ms => {
+            Some(last)
+                if !is_count && last.value == span.value && last.until_ms == span.from_ms =>
+            {
                 last.until_ms = span.until_ms;
             }
             _ => spans.push_back(span),
@@ -118,8 +175,37 @@ impl ChartHistory {
         self.spans.values().map(VecDeque::len).sum()
     }
 
-    /// The worst value in the time of each column: the lowest rate, or the highest lag. Writes that
-    /// are shorter than a column make it [`PARTLY_SILENT`].
+    /// The values whose time overlaps that after `from_ms` and up to `until_ms`, the oldest first.
+    pub(crate) fn values(
+        &self,
+        subject: &ChartSubject,
+        from_ms: u64,
+        until_ms: u64,
+    ) -> impl Iterator<Item = Span> + use<'_> {
+        let spans = self.spans.get(subject).into_iter().flat_map(move |spans| {
+            spans.range(spans.partition_point(|span| span.until_ms <= from_ms)..)
+        });
+        spans.take_while(move |span| span.from_ms < until_ms).copied()
+    }
+
+    /// The charts of several subjects as one. `combine` gets two known values of a column.
+    pub(crate) fn combined_chart(
+        &self,
+        subjects: impl IntoIterator<Item = ChartSubject>,
+        columns: TimeColumns,
+        combine: fn(u64, u64) -> u64,
+    ) -> Vec<Option<u64>> {
+        let mut combined = Vec::from_iter(columns.times().map(|_| None));
+        for subject in subjects.into_iter().filter(|subject| self.spans.contains_key(subject)) {
+            for (total, value) in combined.iter_mut().zip(self.chart(&subject, columns)) {
+                *total = total.iter().copied().chain(value).reduce(combine);
+            }
+        }
+        combined
+    }
+
+    /// The worst value in the time of each column: the lowest rate, or else the highest value.
+    /// Writes that are shorter than a column make it [`PARTLY_SILENT`].
     pub(crate) fn chart(&self, subject: &ChartSubject, columns: TimeColumns) -> Vec<Option<u64>> {
         let no_spans = VecDeque::new();
         let spans = self.spans.get(subject).unwrap_or(&no_spans);

@@ -71,6 +71,13 @@ pub struct ResponseError {
     partition: Option<i32>,
 }
 
+impl ResponseError {
+    /// Kafka's error code, if a response had one.
+    pub(crate) fn code(&self) -> Option<i16> {
+        if let ClientErrorKind::Response(code) = self.key.kind { Some(code) } else { None }
+    }
+}
+
 impl ClientErrorLog {
     /// The recent errors, one entry for each client, kind and resource.
     pub fn series(&self) -> &[ClientError] {

@@ -34,6 +34,16 @@ pub struct ObservedClientKey {
     pub transactional_id: Arc<str>,
 }
 
+impl ObservedClientKey {
+    /// The name of its charts: its client id, and whatever else distinguishes it.
+    pub(crate) fn chart_name(&self) -> Arc<str> {
+        let pid = self.process.as_ref().map(|process| process.pid.to_string()).unwrap_or_default();
+        let host = if &*self.host == "/127.0.0.1" { "" } else { &self.host };
+        let parts = [&*self.client_id, host, &pid, &self.transactional_id];
+        parts.join("\n").trim_end_matches('\n').into()
+    }
+}
+
 /// The client of a member, as its fetches show it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct MemberClient {

@@ -687,7 +687,9 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "pipelines",
         "Changes nothing. The brokers observe the clients: the table covers the last minute, and \
-         applications need not register.",
+         applications need not register. With a name, it also shows the application's \
+         acknowledged and lost records, errors and latency, and the lags and rebalances of its \
+         groups.",
         &["pipelines", "pipelines billing", "pipelines billing --records"],
         &["group describe", "expect"],
     ),

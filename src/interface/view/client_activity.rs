@@ -16,23 +16,30 @@ pub const PARTLY_SILENT: u64 = 1;
 /// The producers, group memberships and charts of the clients in a view.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClientActivity {
-    /// The producers that are no built-in loads, by client id. An attached cluster reports none.
+    /// The producers that are no built-in loads, by application. An attached cluster reports none.
     pub producers: Vec<ProducerSummary>,
     /// How many of the slowest producers are left out, beyond [`LISTED_PRODUCERS_MAX`].
     pub omitted_producers: usize,
     /// The members of the view's groups that are built in or have an error.
     pub members: Vec<MemberSummary>,
     /// The worst value in each column of the timeline, the oldest first; `None` if none is known.
+    /// A rate has the name of its application.
     pub charts: BTreeMap<ChartSubject, Vec<Option<u64>>>,
     /// The topics with a partition that would acknowledge no write with `acks=all`, each with the
     /// number of the first one. An attached cluster reports none.
     pub outages: BTreeMap<Arc<str>, i32>,
+    /// The application of each client id that has an error.
+    pub applications: BTreeMap<Arc<str>, Arc<str>>,
+    /// How many acknowledged records each application has lost, if it has lost any.
+    pub lost: BTreeMap<Arc<str>, u64>,
 }
 
-/// The clients with one client id that have written records lately.
+/// The clients of one application that have written records lately.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ProducerSummary {
-    pub client_id: Arc<str>,
+    /// Its name in Pipelines.
+    pub application: Arc<str>,
+    pub client_ids: Vec<Arc<str>>,
     /// The topics that they write, by name.
     pub topics: Vec<Arc<str>>,
     pub records_per_s: Rate,
@@ -50,8 +57,14 @@ pub struct MemberSummary {
 /// What a chart shows. Recordings store it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ChartSubject {
-    /// The rate of the producers with this client id, as [`Rate::thousandths`].
+    /// The rate of the producer with this name, as [`Rate::thousandths`].
     Rate(Arc<str>),
     /// The lag of the group with this name, in records.
     Lag(Arc<str>),
+    /// The longest latency of the records that a producer got a result for, in milliseconds.
+    Latency(Arc<str>),
+    /// How many of these have waited longer than [`SLOW_RECORD_MS`](crate::SLOW_RECORD_MS).
+    SlowRecords(Arc<str>),
+    /// How many records a load has given up, skipped or abandoned.
+    FailedRecords(Arc<str>),
 }

@@ -69,6 +69,9 @@ impl ClusterView {
         for application in self.pipelines.iter_mut().flat_map(|graph| &mut graph.applications) {
             application.throttle_ms = 0;
         }
+        if let Some(page) = &mut self.application {
+            page.application.throttle_ms = 0;
+        }
         self.timeline.events.retain(|event| {
             !event.kind.is_intervention() && event.kind != TimelineEventKind::Throttled
         });
@@ -101,16 +104,16 @@ impl ClusterView {
         let activity = &mut self.client_activity;
         for client in std::mem::take(&mut self.own_clients) {
             // Only a view that was requested with producers has their charts.
-            let client_id = client.client_id();
-            let chart = ChartSubject::Rate(Arc::clone(&client_id));
+            let chart = ChartSubject::Rate(Arc::clone(&client.name));
             if client.group.is_none() && activity.charts.contains_key(&chart) {
                 activity.producers.push(ProducerSummary {
-                    client_id,
+                    client_ids: vec![client.client_id()],
+                    application: client.name,
                     topics: client.topics.into_iter().map(Arc::from).collect(),
                     records_per_s: client.acked_per_s,
                 });
             }
         }
-        activity.producers.sort_by(|one, other| one.client_id.cmp(&other.client_id));
+        activity.producers.sort_by(|one, other| one.application.cmp(&other.application));
     }
 }

@@ -458,6 +458,15 @@ impl GroupDetail {
         }
     }
 
+    /// The cause of a rebalance, in which present members have their short names.
+    pub fn describe_cause(&self, rebalance: &GroupRebalance) -> String {
+        let members = self.members.iter().filter(|member| !member.id.is_empty());
+        let cause = members.fold(rebalance.cause.clone(), |cause, member| {
+            cause.replace(&*member.id, &member.label())
+        });
+        shorten_member_ids(&cause)
+    }
+
     /// Whether its members share records.
     pub fn is_share_group(&self) -> bool {
         self.other_kind.as_deref() == Some(SHARE_GROUP_TYPE)

@@ -3,6 +3,7 @@
 //! Not here: the tracking of records (`workload/ledger`, `cluster/common/ack_audit`).
 
 use crate::LedgerView;
+use crate::accounts::ConnectionLoss;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
 use kafkarium_command::predicate::{Count, LossScope, RecordMetric};
@@ -123,6 +124,9 @@ pub struct LedgerReport {
     /// Only in the report of the audit, which also counts the losses of other producers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_losses: Option<OwnLosses>,
+    /// Only in the report of the audit, and without the oldest of very many losses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_by_connection: Vec<ConnectionLoss>,
     /// The lost records of each topic that has some. Earlier recordings lack them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub lost_by_topic: BTreeMap<String, u64>,
@@ -196,6 +200,7 @@ impl LedgerReport {
             lost: self.lost.or(other.lost),
             lost_runs: self.lost_runs.iter().chain(&*other.lost_runs).cloned().collect(),
             own_losses: None,
+            lost_by_connection: Vec::new(),
             lost_with_acks_1: self.lost_with_acks_1 + other.lost_with_acks_1,
             has_deleted_records: false,
             readable_in: self.readable_in,

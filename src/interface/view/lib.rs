@@ -16,6 +16,7 @@
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+pub mod accounts;
 pub mod assessment;
 mod attached;
 mod backend;
@@ -34,6 +35,7 @@ mod forecast;
 mod groups;
 mod health;
 pub mod incident_model;
+mod latency;
 pub mod ledger;
 mod lesson;
 pub mod lesson_model;
@@ -99,6 +101,7 @@ pub use kafkarium_client::sasl::NewScramCredential;
 pub use kafkarium_command::time::LocalTimeZone;
 pub use kafkarium_faults::{ActiveFault, FaultGlyphKind, FaultId, FaultKind};
 pub use kafkarium_protocol::ids::BrokerId;
+pub use latency::{LatencyHistogram, LatencyPeak, SLOW_RECORD_MS};
 pub use lesson::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
 pub use measured::Measured;
 pub use messages::{
@@ -106,7 +109,9 @@ pub use messages::{
     NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
     short_client_id,
 };
-pub use own_clients::{CONSOLE_CLIENT_ID, OWN_CLIENT_ID, OwnClient, is_own_client_id};
+pub use own_clients::{
+    CONSOLE_CLIENT_ID, OWN_CLIENT_ID, OwnClient, is_own_client_id, load_client_id,
+};
 pub use partition_detail::{
     FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, PartitionWriteState,
     ProducerDetailView, ReplicaLogView, TruncationStage, TruncationView, epoch_at,
@@ -202,6 +207,8 @@ pub struct ViewRequest {
     /// Include the pipelines between applications and topics, with this many samples in each
     /// history.
     pub pipelines: Option<usize>,
+    /// Include the page of an application.
+    pub application: Option<accounts::ApplicationRequest>,
     /// Include the metadata quorum.
     pub quorum: bool,
     /// Include messages.
@@ -242,6 +249,7 @@ impl Default for ViewRequest {
             topics: None,
             placement: None,
             pipelines: None,
+            application: None,
             quorum: false,
             wire: None,
             partition: None,
@@ -316,7 +324,7 @@ pub struct ClusterView {
     pub groups: Option<GroupsScreenData>,
     /// The worst groups, if they were requested.
     pub group_summaries: Option<GroupSummaries>,
-    /// Producers, and the charts of rate and lag; empty unless they were requested.
+    /// Producers, and the charts of rate and lag; only the losses unless they were requested.
     pub client_activity: ClientActivity,
     /// The topics, as far as they were requested.
     pub topics: Option<TopicListView>,
@@ -324,6 +332,8 @@ pub struct ClusterView {
     pub placement: Option<PlacementPreview>,
     /// The pipelines between applications and topics, if they were requested.
     pub pipelines: Option<Box<PipelineGraph>>,
+    /// The application requested in [`ViewRequest::application`].
+    pub application: Option<Box<accounts::ApplicationView>>,
     /// The metadata quorum, if it was requested.
     pub quorum: Option<Box<QuorumView>>,
     /// Messages, if they were requested and the host records them.
@@ -833,7 +843,7 @@ pub enum ExplanationSubject {
     Broker(BrokerId),
     /// The state of a consumer group.
     Group(Arc<str>),
-    /// Why an application reads fewer records than are written, or else its lag.
+    /// Why an application reads fewer records than are written, and what has become of its writes.
     Application(Arc<str>),
     /// The present controller, or why there is none.
     Quorum,

@@ -53,9 +53,14 @@ impl OwnClient {
     pub fn client_id(&self) -> Arc<str> {
         match self.group {
             Some(_) => Arc::clone(&self.name),
-            None => format!("{OWN_CLIENT_PREFIX}{}", self.name).into(),
+            None => load_client_id(&self.name),
         }
     }
+}
+
+/// The `client.id` of the load with this name.
+pub fn load_client_id(name: &str) -> Arc<str> {
+    format!("{OWN_CLIENT_PREFIX}{name}").into()
 }
 
 /// The `client.id` with which the console reads records for its own screens. It shows its errors

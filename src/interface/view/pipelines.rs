@@ -262,7 +262,7 @@ impl PipelineGraph {
 }
 
 /// JSON has `null` for an old lag.
-fn serialize_if_current<S: serde::Serializer>(
+pub(crate) fn serialize_if_current<S: serde::Serializer>(
     lag: &Measured,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {

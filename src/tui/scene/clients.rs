@@ -37,6 +37,8 @@ fn own_name<'a>(client_id: &'a str, topic: &str) -> Option<&'a str> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ProduceResult {
     Acknowledged,
+    /// It is acknowledged, but so many earlier records that were acknowledged too are lost.
+    AcknowledgedAfterLoss(u64),
     /// With `acks=0` there is no response.
     Sent,
     Waiting,
@@ -48,15 +50,29 @@ enum ProduceResult {
 
 impl ProduceResult {
     /// Its text, and the shorter one beside a name.
-    fn texts(self) -> (&'static str, &'static str, ColorRole) {
-        match self {
+    fn texts(self) -> (String, String, ColorRole) {
+        let (text, short, role) = match self {
             ProduceResult::Acknowledged => ("acknowledged", glyphs::DONE, ColorRole::Sync),
+            ProduceResult::AcknowledgedAfterLoss(lost) => {
+                return (loss_text(lost), loss_text(lost), ColorRole::Dead);
+            }
             ProduceResult::Sent => ("sent, acks=0", "sent", ColorRole::Dim),
             ProduceResult::Waiting => ("waiting", "waiting", ColorRole::Lag),
             ProduceResult::GaveUp => ("gave up", "gave up", ColorRole::Dead),
             ProduceResult::Refused(error) => (error, error, ColorRole::Dead),
-        }
+        };
+        (text.to_owned(), short.to_owned(), role)
     }
+}
+
+fn loss_text(lost: u64) -> String {
+    format!("{} lost", format_count(lost))
+}
+
+/// How many acknowledged records the producer with a short name has lost, if it has lost any.
+fn lost_records(input: &SceneInput<'_>, name: &str) -> Option<u64> {
+    let mut losses = input.view.client_activity.lost.iter();
+    losses.find(|(application, _)| short_client_id(application) == name).map(|(_, lost)| *lost)
 }
 
 /// The last result of each producer of the shown partitions, by its short client id.
@@ -121,6 +137,11 @@ fn produce_results<'a>(input: &SceneInput<'a>) -> BTreeMap<&'a str, ProduceResul
         if *result == ProduceResult::Waiting && has_ended() {
             *result = ProduceResult::GaveUp;
         }
+        if *result == ProduceResult::Acknowledged
+            && let Some(lost) = lost_records(input, name)
+        {
+            *result = ProduceResult::AcknowledgedAfterLoss(lost);
+        }
     }
 
     // A load that cannot connect sends no request.
@@ -147,14 +168,14 @@ fn lesson_producer_lines(
         };
         if let Some(name) = &name
             && producers.len() > 1
-            && width(name) + width(short) < columns
+            && width(name) + width(&short) < columns
         {
             lines.push((format!("{name} {short}"), role));
             continue;
         }
 
         lines.extend(name.map(|name| (name, ColorRole::Client)));
-        let text = if width(text) > columns { short } else { text };
+        let text = if width(&text) > columns { short } else { text };
         let words: Vec<Word<'_>> = text.split_inclusive('_').map(Word::from).collect();
         for line in wrap_first_fit(&words, &[columns.into()]) {
             lines.push((line.iter().map(|word| word.word).collect(), role));
@@ -182,13 +203,13 @@ pub(super) fn add_producers(scene: &mut Scene, input: &SceneInput<'_>) -> Rect {
         // A producer is counted only after its first acknowledgement.
         names.extend(last_client_with_records(input, |message| &message.from));
     }
-    add_box(
-        scene,
-        input,
-        ("producer", names.len()),
-        name_lines(input, &names, None, column),
-        column,
-    )
+    let lost: u64 = names.iter().filter_map(|name| lost_records(input, name)).sum();
+    let warning = (lost > 0).then(|| (loss_text(lost), ColorRole::Dead));
+    let mut lines = name_lines(input, &names, warning, column);
+    for (_, role) in lines.iter_mut().filter(|(name, _)| lost_records(input, name).is_some()) {
+        *role = ColorRole::Dead;
+    }
+    add_box(scene, input, ("producer", names.len()), lines, column)
 }
 
 /// Adds the consumers, if there are any. Returns the row at which links end.
@@ -205,7 +226,8 @@ pub(super) fn add_consumers(scene: &mut Scene, input: &SceneInput<'_>) -> Option
         return None;
     }
 
-    let lines = name_lines(input, &names, consumer_lag(input), column);
+    let warning = consumer_lag(input).map(|lag| (lag, ColorRole::Lag));
+    let lines = name_lines(input, &names, warning, column);
     Some(add_box(scene, input, ("consumer", names.len()), lines, column))
 }
 
@@ -259,11 +281,11 @@ fn line_capacity(input: &SceneInput<'_>, column: Rect) -> u16 {
     column.height.saturating_sub(1 + u16::from(input.geometry.has_client_boxes))
 }
 
-/// The names that fit, and a last line with the lag or the number of the others.
+/// The names that fit, and a last line with the warning or the number of the others.
 fn name_lines(
     input: &SceneInput<'_>,
     clients: &[String],
-    lag: Option<String>,
+    warning: Option<ClientLine>,
     column: Rect,
 ) -> Vec<ClientLine> {
     let room = if input.geometry.is_vertical {
@@ -282,7 +304,7 @@ fn name_lines(
         count if count > named => format!("+{} more", count - named),
         _ => String::new(),
     };
-    lines.push(lag.map_or((last, ColorRole::Dim), |lag| (lag, ColorRole::Lag)));
+    lines.push(warning.unwrap_or((last, ColorRole::Dim)));
     lines
 }
 

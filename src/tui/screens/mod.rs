@@ -12,6 +12,7 @@
 //! (`overlays`).
 
 pub(crate) mod access;
+pub(crate) mod application;
 pub(crate) mod broker;
 pub(crate) mod cluster;
 pub mod error_pages;
@@ -147,6 +148,7 @@ impl Model {
             (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
             (_, Some(screen)) if screen.detail.is_expanded => &records::RECORD_SPEC,
             (_, Some(_)) => &records::SPEC,
+            _ if self.application_page().is_some() => &application::SPEC,
             _ if self.screen == Screen::Cluster && self.cluster.broker_page.is_some() => {
                 &broker::SPEC
             }

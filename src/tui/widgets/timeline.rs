@@ -257,7 +257,7 @@ fn draw_histories(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeA
 
 /// Draws the length of the axis, its line with a mark for each event, and the playhead. Returns the
 /// first column of all that.
-fn draw_axis(
+pub(crate) fn draw_axis(
     pen: &mut Pen<'_>,
     row: Rect,
     view: &ClusterView,

@@ -1,6 +1,7 @@
 //! The live host: a real client through a stop and a failover, the replies of commands, and clients
 //! that misbehave.
 
+mod accounts;
 mod clients;
 mod console;
 

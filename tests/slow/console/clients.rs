@@ -133,7 +133,8 @@ fn an_error_is_in_the_title_until_its_client_has_a_row() {
 
     patch_view(&mut console, |view| {
         view.client_activity.producers.push(ProducerSummary {
-            client_id: "shop".into(),
+            application: "shop".into(),
+            client_ids: vec!["shop".into()],
             topics: vec!["orders".into()],
             records_per_s: Rate::per_second(40),
         });
@@ -149,7 +150,8 @@ fn an_error_is_in_the_title_until_its_client_has_a_row() {
     assert_eq!(screen.matches("NOT_LEADER_OR_FOLLOWER").count(), 1, "{screen}");
 
     patch_view(&mut console, |view| {
-        view.client_activity.producers[0].client_id = "".into();
+        view.client_activity.producers[0].application = "".into();
+        view.client_activity.producers[0].client_ids = vec!["".into()];
         view.health.client_errors[0].key.client = UNNAMED_CLIENT.into();
     });
     assert_shows(&row_of(&console.text(), "(no name)").1, &["▲ NOT_LEADER_OR_FOLLOW"]);

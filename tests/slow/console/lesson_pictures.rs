@@ -1,5 +1,6 @@
 //! The picture of a lesson shows what the page names.
 
+use crate::support::console::assert_shows;
 use crate::support::console::lesson::LessonConsole;
 use kafkarium_command::values::LinkSelector;
 use kafkarium_command::{
@@ -223,6 +224,20 @@ fn a_focus_on_another_topic_leaves_the_earlier_pages_their_picture() {
         assert!(before.contains("pay-0") && before.contains('■'), "{second}:\n{before}");
         assert!(after.contains(expected), "{second}:\n{after}");
     }
+}
+
+#[test]
+fn only_a_producer_without_a_loss_has_a_check_mark() {
+    let loads = "topic create pay --assignment 1:2:3 --set min.insync.replicas=2\n\
+                 focus scene pay\n\
+                 produce pay --rate 20/s --acks 0 --name blind\n\
+                 produce pay --rate 20/s --acks 1 --name fast\n\
+                 produce pay --rate 20/s --name safe\n\
+                 run 2s";
+    let [before, after] = pictures_of_steps(loads, "link cut 1 2,3\nrun 500ms\nkill 1\nrun 12s");
+
+    assert_shows(&before, &["blind sent", "fast ✓", "safe ✓"]);
+    assert_shows(&after, &["blind sent", "fast 10 lost", "safe ✓"]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod accidents;
 mod after_failover;
+mod applications;
 mod calm;
 mod charts;
 mod clients;

@@ -99,6 +99,8 @@ fn a_recording_reports_the_size_of_short_lived_clients() {
             measured: None,
             first_fetches: Vec::new(),
             read_replicas: Vec::new(),
+            writes: None,
+            awaits_process: false,
         };
         feed.observer.apply_client_counts(&[report], |_| None);
         recorder.record_if_due(&feed.observer);

@@ -13,6 +13,7 @@
 //! Not here: its report (`view/ledger.rs`), the reason for a loss (the observer knows elections and
 //! power failures), and any I/O.
 
+mod accounts;
 mod log_tail;
 mod offsets;
 pub mod position_tracker;
@@ -77,6 +78,8 @@ struct LoadProducerLedger {
     consumed: RangeSet,
     /// The ledger's count of acknowledged records when this load started or last wrote one.
     last_active: u64,
+    /// What the load measures itself, from its first poll on.
+    run: Option<accounts::LoadRun>,
 }
 
 /// The state of a partition.
@@ -110,6 +113,7 @@ pub struct LedgerReadPosition {
 pub struct Ledger {
     counts: LedgerView,
     loads: BTreeMap<WorkloadId, LoadProducerLedger>,
+    has_dropped_loads: bool,
     partitions: BTreeMap<TopicPartition, PartitionLedger>,
     /// Acknowledged and lost, with partition and offset.
     lost: BTreeMap<LedgerTag, (TopicPartition, i64)>,
@@ -145,6 +149,7 @@ impl Ledger {
         };
 
         self.loads.remove(&idlest);
+        self.has_dropped_loads = true;
         for tracked in self.partitions.values_mut() {
             tracked.newest.remove(&idlest);
             tracked.unread.retain(|_, tag| tag.load != idlest);
@@ -522,6 +527,7 @@ impl Ledger {
             lost: self.first_loss(),
             lost_runs: self.lost_runs().into(),
             own_losses: None,
+            lost_by_connection: Vec::new(),
             lost_with_acks_1,
             has_deleted_records: false,
             readable_in: Arc::clone(&self.readable_in),

@@ -1,7 +1,7 @@
 //! The ledger for all producers: checks whether acknowledged records can still be read.
 //!
-//! The host stores the offset, the leader epoch and the checksum of each acknowledged batch, 24
-//! bytes. A check compares them with the batch headers in the leader's log: all of them after a
+//! The host stores the offset, the leader epoch, the checksum and the recipient of each acknowledged
+//! batch, 24 bytes. A check compares them with the batch headers in the leader's log: all of them after a
 //! change of leaders, otherwise only the new ones.
 //!
 //! Invariants: the memory is bounded. A broker checks `CHECK_BATCHES_MAX` batches at a time at
@@ -13,10 +13,13 @@
 
 mod compaction;
 mod disks;
+mod recipient;
 
 use compaction::CompactedTopics;
 pub use compaction::{DamagedOffsets, compacted_end};
 pub use disks::{CheckedLosses, CorruptedBatches, DiskLogs};
+use recipient::AckRecipient;
+pub use recipient::AuditedProducer;
 
 use kafka_protocol::messages::ProduceResponse;
 use kafkarium_client::metadata::TopicPartition;
@@ -27,10 +30,10 @@ use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::batch::BatchHeader;
-use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_view::LedgerView;
+use kafkarium_view::accounts::{ConnectionLoss, LostOffsets};
 use kafkarium_view::cluster_api::{LostOffsetRange, TopicLedger};
 use kafkarium_view::ledger::OwnLosses;
 use kafkarium_view::ledger::{AckedRecordLoss, LedgerReport};
@@ -49,6 +52,8 @@ const SEEK_BYTES: usize = 16 * 1024;
 const UNACKED_MAX: usize = 4_096;
 /// The most ranges of lost records that are reported of a topic.
 const LOST_RANGES_MAX: usize = 100;
+/// The most ranges that are reported with their connection.
+const CONNECTION_LOSSES_MAX: usize = 1_000;
 
 /// Where a batch is, and its checksum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,24 +62,11 @@ struct BatchOffsetsAndChecksum {
     last_delta: u32,
     crc: u32,
     leader_epoch: i32,
-    /// The `acks` of its producer, once it is acknowledged, if that is one of this program.
-    own_acks: Option<Acks>,
+    /// Unknown until it is acknowledged.
+    recipient: AckRecipient,
 }
 
-/// Who gets the acknowledgement of a batch.
-#[derive(Debug, Clone, Copy)]
-pub struct AuditedProducer {
-    acks: Acks,
-    is_own: bool,
-}
-
-impl AuditedProducer {
-    /// The sender of a request. `is_own`: it is a client of this program.
-    pub fn of_request(request: &Request, is_own: bool) -> AuditedProducer {
-        let has_acks_1 = matches!(request, Request::Produce(produce) if produce.acks == 1);
-        AuditedProducer { acks: if has_acks_1 { Acks::Leader } else { Acks::All }, is_own }
-    }
-}
+const _: () = assert!(size_of::<BatchOffsetsAndChecksum>() == 24);
 
 impl BatchOffsetsAndChecksum {
     fn record_count(self) -> u64 {
@@ -83,7 +75,7 @@ impl BatchOffsetsAndChecksum {
 
     /// Counts its records as lost, if its producer is one of this program.
     fn add_to(self, losses: &mut OwnLosses) {
-        match self.own_acks {
+        match self.recipient.own_acks() {
             Some(Acks::Leader) => losses.acks_1 += self.record_count(),
             Some(Acks::All) => losses.acks_all += self.record_count(),
             Some(Acks::None) | None => {}
@@ -133,7 +125,7 @@ impl AckAuditPendingBatches {
             last_delta: u32::try_from(last - first).unwrap_or(0),
             crc: *crc,
             leader_epoch: *leader_epoch,
-            own_acks: None,
+            recipient: AckRecipient::UNKNOWN,
         });
     }
 
@@ -145,17 +137,16 @@ impl AckAuditPendingBatches {
     }
 
     /// Records the batches that a response acknowledges. A batch of an earlier request, perhaps to
-    /// a leader that failed before it answered, is read from the log.
+    /// a leader that failed before it answered, is read from the log. Returns the partitions whose
+    /// batch was acknowledged before.
     pub fn acknowledge(
         &mut self,
         audit: &mut AckAudit,
         (broker, store): (&Broker, &dyn LogReader),
         response: &ProduceResponse,
-        AuditedProducer { acks, is_own }: AuditedProducer,
-    ) {
-        let with_producer =
-            |batch| BatchOffsetsAndChecksum { own_acks: is_own.then_some(acks), ..batch };
-
+        producer: AuditedProducer,
+    ) -> Vec<PartitionId> {
+        let mut repeated = Vec::new();
         for topic in &response.responses {
             // Newer versions of Produce name a topic by its id only.
             let by_id = Some(topic.topic_id).filter(|id| !id.is_nil()).map(TopicId);
@@ -169,17 +160,19 @@ impl AckAuditPendingBatches {
                 }
 
                 let id = PartitionId::new(topic_id, partition.index);
-                let pending = self.remove(id, partition.base_offset).map(with_producer);
-                let retried = || {
-                    batch_at(broker, store, id, partition.base_offset)
-                        .map(with_producer)
-                        .filter(|batch| !audit.was_batch_acked(id, *batch))
-                };
-                if let Some(fingerprint) = pending.or_else(retried) {
-                    audit.track_batch(id, fingerprint, acks, broker.metadata_image());
+                let pending = self.remove(id, partition.base_offset);
+                let retried = || batch_at(broker, store, id, partition.base_offset);
+                let Some(batch) = pending.or_else(retried) else { continue };
+                if pending.is_none() && audit.was_batch_acked(id, batch) {
+                    repeated.push(id);
+                    continue;
                 }
+
+                let batch = BatchOffsetsAndChecksum { recipient: producer.recipient, ..batch };
+                audit.track_batch(id, batch, producer.acks, broker.metadata_image());
             }
         }
+        repeated
     }
 }
 
@@ -450,7 +443,9 @@ impl AckAudit {
         // A repeated batch is among the last.
         let mut tracked =
             audit.unchecked.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
-        tracked.any(|known| *known == fingerprint)
+        tracked.any(|known| {
+            *known == BatchOffsetsAndChecksum { recipient: known.recipient, ..fingerprint }
+        })
     }
 
     /// Adds an acknowledged batch to those that wait for a check.
@@ -473,7 +468,7 @@ impl AckAudit {
         };
         let audit = self.partitions.entry(id).or_insert_with(new);
         audit.has_leader_acks |= acks == Acks::Leader;
-        audit.has_own_producer |= fingerprint.own_acks.is_some();
+        audit.has_own_producer |= fingerprint.recipient.own_acks().is_some();
         audit.acked += fingerprint.record_count();
         audit.unchecked.push_back(fingerprint);
 
@@ -680,6 +675,33 @@ impl AckAudit {
         runs
     }
 
+    /// The lost records of each connection in each leader epoch of a partition.
+    fn lost_by_connection(&self, image: &MetadataImage) -> Vec<ConnectionLoss> {
+        let mut losses = Vec::new();
+        for (id, audit) in self.partitions.iter().filter(|(_, audit)| !audit.missing.is_empty()) {
+            let Some(topic) = image.topics.get(&id.topic) else { continue };
+            let mut missing = audit.missing.clone();
+            missing.sort_unstable_by_key(|one| (one.recipient, one.leader_epoch, one.base_offset));
+
+            let runs = missing.chunk_by(|batch, next| {
+                batch.recipient == next.recipient && batch.leader_epoch == next.leader_epoch
+            });
+            for run in runs {
+                let Some(connection) = run[0].recipient.connection() else { continue };
+                let offsets = LostOffsets {
+                    topic: topic.name.clone(),
+                    partition: id.partition,
+                    first_offset: run[0].base_offset,
+                    last_offset: run[run.len() - 1].last_offset(),
+                    records: count_records(run),
+                };
+                losses.push(ConnectionLoss { connection: connection.0, offsets });
+            }
+        }
+        losses.truncate(CONNECTION_LOSSES_MAX);
+        losses
+    }
+
     /// The losses that a pass has found. `None` if nothing was acknowledged, or if it has found
     /// none and a leader has not answered.
     pub fn losses(&self, pass: &AckAuditPass, image: &MetadataImage) -> Option<LedgerReport> {
@@ -715,6 +737,7 @@ impl AckAudit {
             lost,
             lost_runs: self.lost_runs(image).into(),
             own_losses: self.own_losses(pass),
+            lost_by_connection: self.lost_by_connection(image),
             ..LedgerReport::default()
         };
 
@@ -739,7 +762,7 @@ fn batch_at(
             last_delta: u32::try_from(header.last_offset_delta).unwrap_or(0),
             crc: header.crc,
             leader_epoch: header.leader_epoch,
-            own_acks: None,
+            recipient: AckRecipient::UNKNOWN,
         });
         ControlFlow::Break(())
     };
@@ -852,7 +875,13 @@ mod tests {
     const TRACKED_MAX: usize = 1_024;
 
     pub(super) fn fingerprint(base_offset: i64, crc: u32) -> BatchOffsetsAndChecksum {
-        BatchOffsetsAndChecksum { base_offset, last_delta: 9, crc, leader_epoch: 0, own_acks: None }
+        BatchOffsetsAndChecksum {
+            base_offset,
+            last_delta: 9,
+            crc,
+            leader_epoch: 0,
+            recipient: AckRecipient::UNKNOWN,
+        }
     }
 
     fn batch_header(base_offset: i64, crc: u32) -> BatchHeader {

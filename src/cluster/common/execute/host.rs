@@ -1,6 +1,7 @@
 //! What commands need of a host, with a trait for each role. A function of `execute` names the
 //! roles that it uses. A host does what it is asked, without checking whether that makes sense.
 
+use super::pipelines::PipelinesReport;
 use super::{AwaitedMetadata, BrokerListCommandRow, CommandError, FaultEvent, HostIdentity};
 use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
@@ -14,9 +15,7 @@ use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::{Caller, ClusterReportScope};
-use kafkarium_view::{
-    PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate, TopicTailRequest,
-};
+use kafkarium_view::{PartitionDetailRequest, PartitionDetailView, TailUpdate, TopicTailRequest};
 use kafkarium_workload::commands::WorkloadLauncher;
 use std::sync::Arc;
 use std::time::Duration;
@@ -123,8 +122,9 @@ pub trait HostQueries: HostNodes {
         Vec::new()
     }
 
-    /// What clients do with topics. It includes `group` even if that has no members.
-    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph;
+    /// What clients do with topics, and the accounts of the application with a name. The graph
+    /// includes a group of that name even if it has no members.
+    fn pipelines_report(&mut self, name: Option<&str>) -> PipelinesReport;
 
     /// The replicas of a partition as the Partition screen shows them, without a change of any
     /// console. `None`: there is no such partition.

@@ -130,9 +130,9 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         }
         Command::Status(options) => read_status(host, *options).map(Reply::from),
         Command::Pipelines { name, tapping } => {
-            let graph = host.pipeline_graph(name.as_deref());
+            let report = host.pipelines_report(name.as_deref());
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);
-            pipelines::execute_pipelines(&graph, name.as_deref(), tapping, read)
+            pipelines::execute_pipelines(&report, name.as_deref(), tapping, read)
         }
         Command::Console(ConsoleCommand::Xray { partition, offset, records }) => {
             xray::execute_xray(host, partition.as_ref(), *offset, *records)

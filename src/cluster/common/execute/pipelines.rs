@@ -3,43 +3,113 @@
 use super::{CommandError, CommandResult, record_sample};
 use kafkarium_base::format::{format_counted_noun, format_duration, format_table};
 use kafkarium_command::{Reply, ShowPipelineRecordsArgs};
+use kafkarium_observer::observation::Observer;
+use kafkarium_view::accounts::ApplicationAccounts;
 use kafkarium_view::{
     Measured, PipelineApplication, PipelineEdge, PipelineGraph, labeled_client_metrics,
 };
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The text for an unknown value.
 const UNKNOWN: &str = "-";
+
+/// The width of the labels of an application's accounts.
+const LABEL_WIDTH: usize = 15;
+/// The most applications that an error lists.
+const LISTED_NAMES_MAX: usize = 50;
+
+/// What a host knows for `pipelines`.
+#[derive(Debug, Default)]
+pub struct PipelinesReport {
+    pub graph: PipelineGraph,
+    /// Those of the application that the command names.
+    pub accounts: ApplicationAccounts,
+    /// Every application that has produced, also those that have ended.
+    pub producers: BTreeSet<Arc<str>>,
+}
+
+impl PipelinesReport {
+    /// A graph, with what an observer knows of the application with a name.
+    pub fn new(graph: PipelineGraph, name: Option<&str>, observer: &Observer) -> PipelinesReport {
+        let Some(name) = name else { return PipelinesReport { graph, ..Default::default() } };
+        let groups = graph.application(name).map_or(&[][..], |application| &application.groups);
+        let accounts = observer.application_accounts(name, groups);
+        PipelinesReport { graph, accounts, producers: observer.account_reader().names() }
+    }
+}
+
+/// The data of `pipelines APPLICATION`.
+#[derive(serde::Serialize)]
+struct ApplicationJson<'a> {
+    #[serde(flatten)]
+    application: &'a PipelineApplication,
+    #[serde(flatten)]
+    accounts: &'a ApplicationAccounts,
+}
 
 /// Shows all applications, one in detail, or the records that pass it.
 ///
 /// # Errors
 /// If there is no such application, or it does not use a topic that is named.
 pub fn execute_pipelines(
-    pipelines: &PipelineGraph,
+    report: &PipelinesReport,
     name: Option<&str>,
     records_args: &ShowPipelineRecordsArgs,
     read: record_sample::ReadRecordsFn,
 ) -> CommandResult {
-    let Some(name) = name else { return Ok(overview_reply(pipelines)) };
-    let Some(application) = pipelines.application(name) else {
-        let names: Vec<&str> =
-            pipelines.applications.iter().map(|application| &*application.name).collect();
-        let known = if names.is_empty() {
-            "no application does".to_owned()
-        } else {
-            format!("these do: {}", names.join(", "))
-        };
-        return Err(CommandError::Failed(format!(
-            "no application {name} writes or reads anything: {known}"
-        )));
+    let PipelinesReport { graph, accounts, .. } = report;
+    let Some(name) = name else { return Ok(overview_reply(graph)) };
+
+    // The account of a producer outlives its traffic.
+    let silent = PipelineApplication { name: name.into(), ..PipelineApplication::default() };
+    let application = match graph.application(name) {
+        Some(application) if records_args.records => {
+            return record_sample::execute_sample(graph, application, records_args, read);
+        }
+        Some(application) => application,
+        None if accounts.producer.is_some() && !records_args.records => &silent,
+        None => return Err(unknown_application(report, name)),
     };
 
-    if records_args.records {
-        record_sample::execute_sample(pipelines, application, records_args, read)
+    let text = format_application(application);
+    let detailed = [text.clone()].into_iter().chain(format_accounts(accounts));
+    let detailed = Vec::from_iter(detailed).join("\n");
+    let data = to_json(ApplicationJson { application, accounts });
+    Ok(Reply::success_with_data(text, data).with_detailed_text(detailed))
+}
+
+fn unknown_application(report: &PipelinesReport, name: &str) -> CommandError {
+    let active = Vec::from_iter(report.graph.applications.iter().map(|one| &*one.name));
+    let known = if active.is_empty() {
+        "no application does".to_owned()
     } else {
-        Ok(Reply::success_with_data(format_application(application), to_json(application)))
+        format!("these do: {}", active.join(", "))
+    };
+
+    let mut reason = format!("no application {name} writes or reads anything: {known}");
+    let mut silent = Vec::from_iter(report.producers.iter().map(|name| &**name));
+    silent.retain(|name| report.graph.application(name).is_none());
+    if silent.len() > LISTED_NAMES_MAX {
+        silent.truncate(LISTED_NAMES_MAX);
+        silent.push("and others");
     }
+    if !silent.is_empty() {
+        reason += &format!("; these have written earlier: {}", silent.join(", "));
+    }
+    CommandError::Failed(reason)
+}
+
+/// The lines of the accounts, under a heading for the writes and for each group.
+fn format_accounts(accounts: &ApplicationAccounts) -> Vec<String> {
+    let mut lines = Vec::new();
+    for section in accounts.sections() {
+        lines.extend([String::new(), section.heading]);
+        let facts = section.facts.iter();
+        lines.extend(facts.map(|fact| format!("  {:LABEL_WIDTH$}{}", fact.label, fact.text)));
+    }
+    lines
 }
 
 fn to_json(value: impl serde::Serialize) -> Value {
@@ -121,7 +191,11 @@ fn format_application(application: &PipelineApplication) -> String {
         row.rotate_left(1);
         rows.push(row);
     }
-    lines.push(format_table(&["", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE", ""], &rows));
+    if rows.is_empty() {
+        lines.push("  it has not written or read in the last minute".to_owned());
+    } else {
+        lines.push(format_table(&["", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE", ""], &rows));
+    }
     lines.join("\n")
 }
 

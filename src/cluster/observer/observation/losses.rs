@@ -116,6 +116,15 @@ impl ObservedLosses {
         in_partition.map(|range| range.first_offset..=range.last_offset).collect()
     }
 
+    /// The time of the election that has lost the record at an offset, if that is known.
+    pub(crate) fn elected_ms(&self, id: PartitionId, offset: i64) -> Option<u64> {
+        let mut all = self.newest.iter().flat_map(|loss| loss.all_ranges());
+        let range = all.find(|range| {
+            range.partition == id && (range.first_offset..=range.last_offset).contains(&offset)
+        })?;
+        Some(range.handover?.election?.at_ms)
+    }
+
     /// Follows a change of the ledger. Returns whether records are lost that have no line on the
     /// timeline yet.
     pub(crate) fn update(

@@ -23,7 +23,7 @@
 //! | `ObservedElections` | `partitions/elections` | uncommitted and unclean elections of leaders |
 //! | `PartitionDetailTracker` | `partitions/detail` | the logs of the selected partition, and truncations |
 //! | `ObservedCoordinators` | `clients/coordinators` | groups with their lag, and transactional ids |
-//! | `ObservedClients` | `clients` | the traffic and the errors of clients |
+//! | `ObservedClients` | `clients` | the traffic, the accounts and the errors of clients |
 //! | `ObservedFaults` | `active_faults` | the injected faults, and the host's reports of links |
 //! | `ObservedLedger` | `ledger` | acknowledged records, and their losses |
 //! | `ObservedLosses` | `losses` | the elections that have lost them |
@@ -74,7 +74,7 @@ mod queries;
 mod recording;
 mod report;
 mod rule_checks;
-mod shared_map;
+pub(crate) mod shared_map;
 mod snapshot_planner;
 #[cfg(test)]
 mod tests;

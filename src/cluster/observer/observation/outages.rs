@@ -1,8 +1,8 @@
 //! The outages of users' partitions: the times in which one would acknowledge no write with
 //! `acks=all`. An outage that is over gets a line on the timeline.
 //!
-//! Invariants: partitions with the same cause share a line. Only partitions in an outage, and those
-//! that share its cause, are kept.
+//! Invariants: partitions with the same cause share a line. Only partitions in an outage, those
+//! that share its cause, and those of the last [`PAST_LINES_MAX`] lines are kept.
 //!
 //! Not here: what keeps a partition from acknowledging (`partitions/write_obstacle`), and the
 //! outages of brokers (`brokers/broker`).
@@ -10,10 +10,10 @@
 use super::event_ring::{EventRing, NewClusterEvent};
 use kafkarium_base::format::format_duration_compact;
 use kafkarium_engine::observe::CausalEventId;
-use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{PartitionName, TimelineEventKind};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A shorter outage gets no line, in milliseconds.
@@ -24,6 +24,36 @@ const SHARED_LINE_WAIT_MS: u64 = 2_000;
 const CAUSES_MAX: usize = 8;
 /// The approximate size of an outage in memory.
 const OUTAGE_BYTES: usize = 160;
+/// Of how many lines the partitions are kept.
+const PAST_LINES_MAX: usize = 32;
+
+/// Why a partition has acknowledged no write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum OutageReason {
+    NoLeader,
+    /// Its ISR was smaller than `min.insync.replicas`.
+    BelowMinIsr,
+    /// Its leader waited for this follower, which was still in the ISR.
+    AwaitsFollower(BrokerId),
+}
+
+/// The partitions of some outages, each with its reason if that is known.
+pub(crate) type OutageReasons = BTreeMap<PartitionId, Option<OutageReason>>;
+
+/// The outages of a line on the timeline.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct PastOutageLine {
+    /// The id of the line.
+    pub(crate) entry: u64,
+    /// When the last of them has ended, in milliseconds.
+    pub(crate) until_ms: u64,
+    pub(crate) faults: Vec<CausalEventId>,
+    #[serde(with = "crate::once")]
+    pub(crate) partitions: Arc<OutageReasons>,
+}
+
+/// The last lines, the oldest first. Recorded states share them.
+pub(crate) type PastOutages = Arc<Vec<PastOutageLine>>;
 
 /// An outage that lasts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +64,9 @@ pub(crate) struct WriteOutage {
     pub(crate) cause: Option<CausalEventId>,
     /// All faults that have kept the partition from acknowledging meanwhile.
     pub(crate) faults: Vec<CausalEventId>,
+    /// The last reason that was known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<OutageReason>,
     /// The leader epoch and the high watermark at which a record has waited behind a cut link.
     #[serde(skip)]
     pub(crate) cut_at: Option<(i32, Option<i64>)>,
@@ -75,7 +108,7 @@ struct SharedLine {
     /// Those that are over, and are in no line yet.
     unreported: Vec<EndedOutage>,
     /// The partitions of all that are over, and the longest time in milliseconds.
-    partitions: BTreeSet<PartitionId>,
+    partitions: OutageReasons,
     longest_ms: u64,
     faults: Vec<CausalEventId>,
     /// The entry with those that have ended earlier. The next one replaces it.
@@ -87,27 +120,37 @@ struct SharedLine {
 pub(crate) struct ObservedOutages {
     ongoing: OngoingOutages,
     lines: BTreeMap<Option<CausalEventId>, SharedLine>,
+    past: PastOutages,
 }
 
 impl ObservedOutages {
     /// From the fields of a recording.
-    pub(crate) fn restore(ongoing: OngoingOutages) -> ObservedOutages {
-        ObservedOutages { ongoing, lines: BTreeMap::new() }
+    pub(crate) fn restore(ongoing: OngoingOutages, past: PastOutages) -> ObservedOutages {
+        ObservedOutages { ongoing, past, ..ObservedOutages::default() }
     }
 
     /// A copy without what only later lines need.
     pub(crate) fn clone_for_recording(&self) -> ObservedOutages {
-        ObservedOutages::restore(Arc::clone(&self.ongoing))
+        ObservedOutages::restore(Arc::clone(&self.ongoing), Arc::clone(&self.past))
     }
 
     /// Their size in memory, unless they are shared with others.
     pub(crate) fn unshared_bytes(&self, other: &ObservedOutages) -> usize {
         let is_shared = Arc::ptr_eq(&self.ongoing, &other.ongoing);
-        if is_shared { 0 } else { self.ongoing.len() * OUTAGE_BYTES }
+        let ongoing_count = if is_shared { 0 } else { self.ongoing.len() };
+
+        let known_entry = other.past.last().map_or(0, |line| line.entry);
+        let new_lines = self.past.iter().filter(|line| line.entry > known_entry);
+        let past_count: usize = new_lines.map(|line| line.partitions.len()).sum();
+        (ongoing_count + past_count) * OUTAGE_BYTES
     }
 
     pub(crate) fn ongoing(&self) -> &OngoingOutages {
         &self.ongoing
+    }
+
+    pub(crate) fn past(&self) -> &PastOutages {
+        &self.past
     }
 
     /// Whether an outage lasts, or waits for its line.
@@ -136,14 +179,14 @@ impl ObservedOutages {
         line.ongoing_count -= 1;
         let duration_ms = at_ms.saturating_sub(outage.since_ms);
         if duration_ms >= REPORTED_FROM_MS {
-            line.partitions.insert(id);
+            line.partitions.insert(id, outage.reason);
             line.longest_ms = line.longest_ms.max(duration_ms);
             add_distinct(&mut line.faults, &outage.faults);
             line.unreported.push(EndedOutage { id, name: outage.name, at_ms, duration_ms });
         }
 
         if line.ongoing_count == 0 {
-            line.report(outage.cause, events);
+            line.report(outage.cause, events, &mut self.past);
             self.lines.remove(&outage.cause);
         }
     }
@@ -153,7 +196,7 @@ impl ObservedOutages {
         for (cause, line) in &mut self.lines {
             if line.unreported.first().is_some_and(|one| now_ms >= one.at_ms + SHARED_LINE_WAIT_MS)
             {
-                line.report(*cause, events);
+                line.report(*cause, events, &mut self.past);
             }
         }
     }
@@ -161,7 +204,12 @@ impl ObservedOutages {
 
 impl SharedLine {
     /// Adds the line of all outages that are over, if one of them is new.
-    fn report(&mut self, cause: Option<CausalEventId>, events: &mut EventRing) {
+    fn report(
+        &mut self,
+        cause: Option<CausalEventId>,
+        events: &mut EventRing,
+        past: &mut PastOutages,
+    ) {
         let mut singles = Vec::new();
         for EndedOutage { id, name, at_ms, duration_ms } in std::mem::take(&mut self.unreported) {
             let duration = format_duration_compact(duration_ms);
@@ -190,6 +238,19 @@ impl SharedLine {
             ),
         };
         let summary = NewClusterEvent { text, partition, ..last.clone() };
-        self.entry = Some(events.add_summary(summary, &singles, self.faults.clone(), self.entry));
+        let entry = events.add_summary(summary, &singles, self.faults.clone(), self.entry);
+
+        let replaced = self.entry.replace(entry);
+        let past = Arc::make_mut(past);
+        past.retain(|line| Some(line.entry) != replaced);
+        if past.len() == PAST_LINES_MAX {
+            past.remove(0);
+        }
+        past.push(PastOutageLine {
+            entry,
+            until_ms: last.at_ms,
+            faults: self.faults.clone(),
+            partitions: Arc::new(self.partitions.clone()),
+        });
     }
 }

@@ -55,7 +55,7 @@ where
 
 /// A sorted map whose clones share their unchanged chunks.
 #[derive(Debug, Clone)]
-pub(super) struct CowMap<K, V> {
+pub(crate) struct CowMap<K, V> {
     chunks: Vec<Arc<CowMapChunk<K, V>>>,
     len: usize,
 }
@@ -95,7 +95,7 @@ where
 
 impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     /// How many entries there are.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
@@ -127,7 +127,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 
     /// The value of a key.
-    pub(super) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
+    pub(crate) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
@@ -135,7 +135,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 
     /// The value of a key, for a change. Copies no longer share it.
-    pub(super) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    pub(crate) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
@@ -144,7 +144,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 
     /// Adds an entry, or replaces it.
-    pub(super) fn insert(&mut self, key: K, value: V) {
+    pub(crate) fn insert(&mut self, key: K, value: V) {
         if self.chunks.is_empty() {
             self.chunks.push(Arc::new(CowMapChunk(vec![(key, Arc::new(value))])));
             self.len = 1;
@@ -166,7 +166,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 
     /// Removes an entry.
-    pub(super) fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<Arc<V>>
+    pub(crate) fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<Arc<V>>
     where
         K: Borrow<Q>,
     {
@@ -181,12 +181,12 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 
     /// All entries in order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.chunks.iter().flat_map(|chunk| chunk.iter()).map(|(key, value)| (key, &**value))
     }
 
     /// All entries from a key on, in order.
-    pub(super) fn iter_from<Q: Ord + ?Sized>(&self, key: &Q) -> impl Iterator<Item = (&K, &V)>
+    pub(crate) fn iter_from<Q: Ord + ?Sized>(&self, key: &Q) -> impl Iterator<Item = (&K, &V)>
     where
         K: Borrow<Q>,
     {
@@ -201,13 +201,13 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 
     /// All values in order.
-    pub(super) fn values(&self) -> impl Iterator<Item = &V> {
+    pub(crate) fn values(&self) -> impl Iterator<Item = &V> {
         self.iter().map(|(_, value)| value)
     }
 
     /// Its size in memory, without the data that it shares with another. `bytes_of` returns the
     /// size of a value.
-    pub(super) fn unshared_bytes(
+    pub(crate) fn unshared_bytes(
         &self,
         other: &CowMap<K, V>,
         bytes_of: impl Fn(&V) -> usize,

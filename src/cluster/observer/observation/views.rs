@@ -1,7 +1,7 @@
 //! Assembles the views and reports of an [`Observer`] from its readers.
 
 use super::brokers::{BrokerCardReader, QuorumReader};
-use super::clients::{ActivityReader, ClientReader};
+use super::clients::{ActivityReader, ApplicationReader, ClientReader};
 use super::diagnosis::{ClusterDiagnosisReport, Diagnoser};
 use super::explain::Explainer;
 use super::health::HealthReader;
@@ -9,7 +9,9 @@ use super::links::{link_traffic, link_view};
 use super::partitions::detail_view::PartitionDetailReader;
 use super::report::ReportReader;
 use super::{Observer, topics};
+use crate::accounts::AccountReader;
 use kafkarium_engine::observe::BrokerSnapshotScope;
+use kafkarium_view::accounts::ApplicationAccounts;
 use kafkarium_view::assessment::Finding;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::{
@@ -97,6 +99,7 @@ impl Observer {
                 .map(|request| topics::preview_placement(request, image)),
             wire: None,
             pipelines: request.pipelines.map(|samples| Box::new(clients.pipeline_graph(samples))),
+            application: None,
             quorum: request.quorum.then(|| Box::new(QuorumReader::new(self).quorum_view())),
             partition: request.partition.as_ref().and_then(|name| {
                 let id = self.partitions.by_name(&name.topic, name.partition)?.id;
@@ -119,6 +122,11 @@ impl Observer {
         if let Some(columns) = request.client_activity {
             view.client_activity = ActivityReader::new(self).activity(&view, columns);
         }
+
+        let applications = ApplicationReader::new(self);
+        view.client_activity.lost = applications.lost_counts();
+        view.application =
+            request.application.as_ref().map(|page| Box::new(applications.view(page, &view)));
         view
     }
 
@@ -162,6 +170,16 @@ impl Observer {
     /// The same without histories, and with a group even if that has no members.
     pub fn pipeline_graph_with(&self, group: Option<&str>) -> PipelineGraph {
         ClientReader::new(self).pipeline_graph_with(group, 0)
+    }
+
+    /// The accounts of the applications that have produced.
+    pub fn account_reader(&self) -> AccountReader<'_> {
+        ApplicationReader::new(self).accounts
+    }
+
+    /// What has become of the writes of an application, and how these groups of it read.
+    pub fn application_accounts(&self, name: &str, groups: &[Arc<str>]) -> ApplicationAccounts {
+        ApplicationReader::new(self).application_accounts(name, groups)
     }
 
     /// The present findings. They need no partition rows and no timeline.

@@ -5,10 +5,12 @@
 //! when a broker dies. A client that was silent for [`CLIENT_EXPIRY_MS`] is forgotten. Rates fall
 //! to zero by themselves.
 //!
-//! Not here: how clients become applications (`graph`).
+//! Not here: how clients become applications (`graph`), and the content of a producer's account
+//! (`accounts`).
 
 use super::first_fetches::FirstFetches;
-use crate::chart_history::ProducerReading;
+use super::graph::{PipelineConsumerGroup, ProducerNamer};
+use crate::accounts::ProducerAccounts;
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
@@ -34,6 +36,11 @@ const CLIENTS_MAX: usize = 4_000;
 const UNKNOWN_GROUPS_MAX: usize = 64;
 /// After a longer gap between reports, rates are measured from the start, in milliseconds.
 const GAP_MS: u64 = 1_500;
+/// How often producers get their present applications, in milliseconds.
+const NAMING_INTERVAL_MS: u64 = 1_000;
+/// A client that was silent for this long keeps its last application, in milliseconds. The other
+/// clients that decide it may expire a little earlier than itself.
+const RENAMING_MS: u64 = CLIENT_EXPIRY_MS / 2;
 /// The interval between rate samples, and their number: a minute in total.
 const SAMPLE_MS: u64 = 1_000;
 const SAMPLES: usize = 60;
@@ -254,7 +261,9 @@ fn has_client_data(counts: &ConnectionTrafficReport) -> bool {
         !counts.identity.group.is_empty() || !counts.identity.transactional_id.is_empty();
     let has_measurements =
         counts.measured.is_some() || !counts.read_replicas.is_empty() || counts.throttle_ms > 0;
-    !counts.flows.is_empty() || !counts.first_fetches.is_empty() || has_name || has_measurements
+    let has_traffic =
+        !counts.flows.is_empty() || !counts.first_fetches.is_empty() || counts.writes.is_some();
+    has_traffic || has_name || has_measurements
 }
 
 /// How long the longest pause of a client is kept, in milliseconds.
@@ -285,22 +294,27 @@ pub struct ObservedClientTraffic {
     /// They outlive the entries of their clients, which expire while a consumer is paused.
     #[serde(skip)]
     first_fetches: Arc<FirstFetches>,
-    /// The records that the clients with each id have written. A count lasts as long as one of
-    /// these clients, and does not fall when another expires or a topic is deleted.
+    /// Earlier recordings have none.
+    #[serde(default)]
+    accounts: ProducerAccounts,
+    /// When producers last got their applications.
     #[serde(skip)]
-    written: BTreeMap<Arc<str>, ProducerReading>,
+    named_ms: u64,
 }
 
 impl ObservedClientTraffic {
     /// Applies the brokers' counts since the last call. `process_of` finds the process of a
-    /// connection.
+    /// connection. `has_fault`: the cluster has had a fault or an outage meanwhile.
     pub fn apply_counts(
         &mut self,
         connections: &[ConnectionTrafficReport],
         process_of: impl Fn(ConnectionId) -> Option<LocalProcess>,
         moment: &ClusterTime,
+        has_fault: bool,
     ) {
         let at_ms = moment.at_ms;
+        let has_throttled = connections.iter().any(|counts| counts.throttle_ms > 0);
+        self.accounts.set_time(*moment, has_fault || has_throttled);
 
         // Time also jumps backwards, when a simulated cluster is rewound.
         let is_gap =
@@ -314,34 +328,57 @@ impl ObservedClientTraffic {
             for fetch in &counts.first_fetches {
                 Arc::make_mut(&mut self.first_fetches).add(&key, *fetch);
             }
-            self.count_writes(counts, at_ms);
+            self.accounts.apply(counts, &key);
             Arc::make_mut(self.clients.entry(key).or_default()).apply_counts(counts, at_ms);
         }
 
-        let client_count = self.clients.len();
         self.clients.retain(|_, client| client.seen_ms + CLIENT_EXPIRY_MS >= at_ms);
         self.sample_rates(at_ms, is_gap);
         self.evict_oldest_clients();
-
-        if self.clients.len() < client_count {
-            let ids = BTreeSet::from_iter(self.clients.keys().map(|key| &key.client_id));
-            self.written.retain(|id, _| ids.contains(id));
-        }
     }
 
-    fn count_writes(&mut self, counts: &ConnectionTrafficReport, at_ms: u64) {
-        for ((_, direction), flow) in &counts.flows {
-            if *direction == TopicTrafficDirection::Writes {
-                let new = ProducerReading { records: 0, since_ms: at_ms };
-                let id = Arc::clone(&counts.identity.client_id);
-                self.written.entry(id).or_insert(new).records += flow.records;
-            }
+    /// Gives producers their applications, if one has none or that is due. `groups` returns the
+    /// groups that the host knows, which need no lag.
+    pub fn name_producers(
+        &mut self,
+        image: &MetadataImage,
+        groups: impl FnOnce() -> Vec<PipelineConsumerGroup>,
+    ) {
+        let Some((_, at_ms)) = self.counted else { return };
+        let is_due = at_ms.abs_diff(self.named_ms) >= NAMING_INTERVAL_MS;
+        if self.accounts.is_empty() || !(is_due || self.accounts.has_unnamed()) {
+            return;
         }
+        self.named_ms = at_ms;
+
+        // A group that a client names counts before its coordinator has reported it.
+        let mut groups = groups();
+        let mut unreported = BTreeSet::from_iter(self.clients.values().flat_map(|one| &one.groups));
+        groups.iter().for_each(|group| _ = unreported.remove(&group.name));
+        groups.extend(unreported.into_iter().map(|name| PipelineConsumerGroup {
+            name: Arc::clone(name),
+            ..PipelineConsumerGroup::default()
+        }));
+
+        let mut accounts = std::mem::take(&mut self.accounts);
+        let namer = ProducerNamer::new(self, image, &groups);
+        let no_traffic = ObservedClient::default();
+        accounts.set_applications(|key, has_application| {
+            let client = self.clients.get(key).map_or(&no_traffic, |client| &**client);
+            let is_active = self.clients.contains_key(key) && at_ms < client.seen_ms + RENAMING_MS;
+            (is_active || !has_application).then(|| namer.application_of(key, client))
+        });
+        self.accounts = accounts;
     }
 
-    /// The records that the clients with an id have written.
-    pub(crate) fn written_by(&self, client_id: &str) -> ProducerReading {
-        self.written.get(client_id).copied().unwrap_or_default()
+    /// The accounts of the producers.
+    pub fn accounts(&self) -> &ProducerAccounts {
+        &self.accounts
+    }
+
+    /// Notes that the host has dropped reports.
+    pub(crate) fn record_missed_reports(&mut self) {
+        self.accounts.record_missed_reports();
     }
 
     /// Moves the traffic of a report that was counted without a process to the client with its
@@ -356,6 +393,7 @@ impl ObservedClientTraffic {
         for fetch in &report.first_fetches {
             Arc::make_mut(&mut self.first_fetches).add(&key, *fetch);
         }
+        self.accounts.resolve(report.connection, &key);
         if key.process.is_none() || !has_client_data(&report) {
             return;
         }
@@ -473,12 +511,12 @@ impl ObservedClientTraffic {
         self.first_fetches.start_offset(member, partition, &pids, rebalanced_at, left_at)
     }
 
-    /// A copy without the first fetches and the counts of writes, whose results the groups and the
-    /// charts keep.
+    /// A copy without the first fetches, whose results the groups keep.
     pub(crate) fn clone_for_recording(&self) -> ObservedClientTraffic {
         ObservedClientTraffic {
             clients: self.clients.clone(),
             counted: self.counted,
+            accounts: self.accounts.clone(),
             ..ObservedClientTraffic::default()
         }
     }
@@ -571,5 +609,6 @@ impl ObservedClientTraffic {
 
         let own: usize = self.clients.iter().filter(is_own).map(|(_, client)| held(client)).sum();
         own + map_bytes(self.clients.len(), size_of::<(ObservedClientKey, Arc<ObservedClient>)>())
+            + self.accounts.unshared_bytes(&other.accounts)
     }
 }

@@ -16,6 +16,7 @@ use super::client_traffic::{
     ObservedClientTraffic,
 };
 use super::names::{self, DetectedApplication};
+use crate::accounts::ProducerApplication;
 use crate::client_counters::TopicTrafficDirection;
 use crate::observation::groups::LagRates;
 use kafkarium_base::groups::lag;
@@ -79,6 +80,11 @@ impl PipelineConsumerGroup {
                 .insert(Arc::clone(topic), GroupTopicLag { records, ..GroupTopicLag::default() });
         }
 
+        PipelineConsumerGroup { waiting, ..PipelineConsumerGroup::without_lag(snapshot) }
+    }
+
+    /// The same with only its members and their topics.
+    pub(crate) fn without_lag(snapshot: &GroupSnapshot) -> PipelineConsumerGroup {
         let owned = snapshot
             .members
             .iter()
@@ -93,7 +99,7 @@ impl PipelineConsumerGroup {
                 .map(|one| (Arc::clone(&one.client_id), Arc::clone(&one.host)))
                 .collect(),
             topics: owned.chain(subscribed).collect(),
-            waiting,
+            waiting: BTreeMap::new(),
             is_requested: false,
         }
     }
@@ -183,7 +189,9 @@ impl PipelineApplicationIdentity {
 }
 
 struct PipelineGraphBuilder<'a> {
-    input: &'a PipelineGraphInput<'a>,
+    flows: &'a ObservedClientTraffic,
+    image: &'a MetadataImage,
+    groups: &'a [PipelineConsumerGroup],
     /// The name of each group's application.
     application_of_group: BTreeMap<Arc<str>, Arc<str>>,
     /// The groups that each process reads for, if there are any.
@@ -199,35 +207,41 @@ struct PipelineGraphBuilder<'a> {
 
 /// Builds the graph.
 pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
-    let mut builder = PipelineGraphBuilder {
-        input,
-        application_of_group: BTreeMap::new(),
-        of_process: BTreeMap::new(),
-        instances: BTreeMap::new(),
-        workers: find_connect_workers(input.flows),
-        connect_topics: BTreeSet::new(),
-        applications: BTreeMap::new(),
-    };
-
-    input.groups.iter().for_each(|group| builder.add_group(group));
-
-    // A producer is assigned by the groups of its process, so those have to be known before any
-    // client is added.
+    let mut builder = PipelineGraphBuilder::new(input.flows, input.image, input.groups);
     for (key, client) in input.flows.clients() {
-        let Some(process) = &key.process else { continue };
-        // Other clients can have the client id of a member.
-        let mut groups = builder.client_groups(key, client);
-        groups.retain(|group| {
-            builder.is_group_reader(client, group) && !builder.is_streams_group(group)
-        });
-        builder.of_process.entry(process.pid).or_default().append(&mut groups);
-    }
-
-    for (key, client) in input.flows.clients() {
-        builder.add_client(key, client);
+        builder.add_client(key, client, input);
     }
     builder.add_memberless_lag();
-    builder.finish()
+    builder.finish(input)
+}
+
+/// Finds the applications of producers as the graph does, without building it.
+pub(super) struct ProducerNamer<'a>(PipelineGraphBuilder<'a>);
+
+impl<'a> ProducerNamer<'a> {
+    pub(super) fn new(
+        flows: &'a ObservedClientTraffic,
+        image: &'a MetadataImage,
+        groups: &'a [PipelineConsumerGroup],
+    ) -> ProducerNamer<'a> {
+        ProducerNamer(PipelineGraphBuilder::new(flows, image, groups))
+    }
+
+    pub(super) fn application_of(
+        &self,
+        key: &ObservedClientKey,
+        client: &ObservedClient,
+    ) -> ProducerApplication {
+        let builder = &self.0;
+        let groups = builder.client_groups(key, client);
+        let PipelineApplicationIdentity { name, kind, .. } =
+            builder.application_of_producer(key, client, &groups);
+
+        // So far, the builder has only the applications of groups.
+        let reader = builder.applications.get(&name);
+        let kind = kind.max(reader.map(|reader| reader.kind).unwrap_or_default());
+        ProducerApplication { name, kind, reads: reader.is_some() }
+    }
 }
 
 /// Workers of Kafka Connect: they have a client each for configurations, offsets and statuses.
@@ -249,18 +263,57 @@ fn find_connect_workers(flows: &ObservedClientTraffic) -> BTreeSet<&str> {
 }
 
 impl<'a> PipelineGraphBuilder<'a> {
+    /// A builder with the applications of the groups.
+    fn new(
+        flows: &'a ObservedClientTraffic,
+        image: &'a MetadataImage,
+        groups: &'a [PipelineConsumerGroup],
+    ) -> PipelineGraphBuilder<'a> {
+        let mut builder = PipelineGraphBuilder {
+            flows,
+            image,
+            groups,
+            application_of_group: BTreeMap::new(),
+            of_process: BTreeMap::new(),
+            instances: BTreeMap::new(),
+            workers: find_connect_workers(flows),
+            connect_topics: BTreeSet::new(),
+            applications: BTreeMap::new(),
+        };
+
+        let mut client_ids: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (key, client) in flows.clients() {
+            for group in &client.groups {
+                client_ids.entry(group).or_default().push(&key.client_id);
+            }
+        }
+        for group in groups {
+            builder.add_group(group, client_ids.remove(&*group.name).unwrap_or_default());
+        }
+
+        // A producer is assigned by the groups of its process, so those have to be known before any
+        // client is added.
+        for (key, client) in flows.clients() {
+            let Some(process) = &key.process else { continue };
+            // Other clients can have the client id of a member.
+            let mut groups = builder.client_groups(key, client);
+            groups.retain(|group| {
+                builder.is_group_reader(client, group) && !builder.is_streams_group(group)
+            });
+            builder.of_process.entry(process.pid).or_default().append(&mut groups);
+        }
+        builder
+    }
+
     fn user_topic_name(&self, id: TopicId) -> Option<Arc<str>> {
-        let topic = self.input.image.topics.get(&id)?;
+        let topic = self.image.topics.get(&id)?;
         // Internal topics are not part of pipelines.
         (!is_internal(&topic.name)).then(|| Arc::from(topic.name.as_str()))
     }
 
     /// Adds a group to its application, with an edge for each topic that it reads. A group that no
-    /// client uses is left out, unless it is requested.
-    fn add_group(&mut self, group: &'a PipelineConsumerGroup) {
-        let client_ids =
-            self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
-        let client_ids: Vec<&str> = client_ids.map(|(key, _)| &*key.client_id).collect();
+    /// client uses is left out, unless it is requested. `client_ids` are those that name it.
+    fn add_group(&mut self, group: &'a PipelineConsumerGroup, client_ids: Vec<&'a str>) {
         let has_clients = !client_ids.is_empty();
         if group.members.is_empty() && !has_clients && !group.is_requested {
             return;
@@ -283,9 +336,8 @@ impl<'a> PipelineGraphBuilder<'a> {
         self.instances.extend(instances);
         self.application_of_group.insert(Arc::clone(&group.name), Arc::clone(&name));
 
-        let exists = |topic: &&Arc<str>| {
-            !is_internal(topic) && self.input.image.topic_ids.contains_key(&***topic)
-        };
+        let exists =
+            |topic: &&Arc<str>| !is_internal(topic) && self.image.topic_ids.contains_key(&***topic);
         let topics: Vec<Arc<str>> = group.topics.iter().filter(exists).cloned().collect();
         let draft = self.applications.entry(name).or_default();
         draft.kind = kind;
@@ -309,7 +361,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     /// Adds the lag of groups without members, whose clients only commit offsets, as Flink's
     /// readers do.
     fn add_memberless_lag(&mut self) {
-        for group in self.input.groups.iter().filter(|group| group.members.is_empty()) {
+        for group in self.groups.iter().filter(|group| group.members.is_empty()) {
             let draft = self
                 .application_of_group
                 .get(&group.name)
@@ -335,7 +387,7 @@ impl<'a> PipelineGraphBuilder<'a> {
 
     /// Whether a client names a group in its requests, or reads one of the group's topics.
     fn is_group_reader(&self, client: &ObservedClient, name: &Arc<str>) -> bool {
-        let group = self.input.groups.iter().find(|group| group.name == *name);
+        let group = self.groups.iter().find(|group| group.name == *name);
         let reads = client
             .streams
             .keys()
@@ -363,8 +415,7 @@ impl<'a> PipelineGraphBuilder<'a> {
                 .any(|(client_id, host)| *client_id == key.client_id && *host == key.host)
         };
         // On connections to other brokers than the coordinator it does not name its group.
-        let by_name =
-            self.input.groups.iter().filter(is_member).map(|group| Arc::clone(&group.name));
+        let by_name = self.groups.iter().filter(is_member).map(|group| Arc::clone(&group.name));
         if key.transactional_id.is_empty() {
             known.into_iter().chain(by_name).collect()
         } else {
@@ -373,7 +424,12 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// Adds the traffic of a client to the edges of its applications.
-    fn add_client(&mut self, key: &'a ObservedClientKey, client: &'a ObservedClient) {
+    fn add_client(
+        &mut self,
+        key: &'a ObservedClientKey,
+        client: &'a ObservedClient,
+        input: &PipelineGraphInput,
+    ) {
         let groups = self.client_groups(key, client);
         let is_connect_worker = self.connect_worker_of(key).is_some();
 
@@ -386,12 +442,12 @@ impl<'a> PipelineGraphBuilder<'a> {
 
             let is_recent = stream
                 .last_transfer_ms()
-                .is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
+                .is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= input.moment.at_ms);
             match direction {
                 TopicTrafficDirection::Writes if is_recent => outputs.push((topic, &**stream)),
                 TopicTrafficDirection::Writes => {}
                 TopicTrafficDirection::Reads => {
-                    self.add_reads(key, client, &groups, &topic, stream)
+                    self.add_reads(key, client, &groups, &topic, stream, input.samples)
                 }
             }
         }
@@ -399,8 +455,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         // All writes of a client belong to one application.
         if !outputs.is_empty() {
             let owner = self.application_of_producer(key, client, &groups);
-            let samples = self.input.samples;
-            self.application_builder_for(owner, key, client).add_writes(outputs, samples);
+            self.application_builder_for(owner, key, client).add_writes(outputs, input.samples);
         }
     }
 
@@ -412,9 +467,10 @@ impl<'a> PipelineGraphBuilder<'a> {
         groups: &BTreeSet<Arc<str>>,
         topic: &Arc<str>,
         stream: &'a ClientTopicTraffic,
+        samples: usize,
     ) {
         let reads = |name: &&Arc<str>| {
-            let group = self.input.groups.iter().find(|group| group.name == **name);
+            let group = self.groups.iter().find(|group| group.name == **name);
             group.is_some_and(|group| {
                 group.topics.contains(topic) || group.waiting.contains_key(topic)
             })
@@ -426,7 +482,6 @@ impl<'a> PipelineGraphBuilder<'a> {
 
         // The connections do not show for which of the groups the client has read.
         let share = readers.len().max(1) as u64;
-        let samples = self.input.samples;
         for group in &readers {
             let owner =
                 PipelineApplicationIdentity::from_known_name(&self.application_of_group[group]);
@@ -441,7 +496,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// The worker of Kafka Connect that a client belongs to.
-    fn connect_worker_of(&self, key: &'a ObservedClientKey) -> Option<&'a str> {
+    fn connect_worker_of<'k>(&self, key: &'k ObservedClientKey) -> Option<&'k str> {
         let (worker, _) = names::parse_connect_client_id(&key.client_id)?;
         self.workers.contains(worker).then_some(worker)
     }
@@ -449,7 +504,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     /// The application of a client by a client id that its framework generated.
     fn application_from_generated_id(
         &self,
-        key: &'a ObservedClientKey,
+        key: &ObservedClientKey,
     ) -> Option<PipelineApplicationIdentity> {
         if let Some(instance) = names::streams_instance_prefix(&key.client_id) {
             let name = self.instances.get(instance).cloned();
@@ -473,7 +528,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     /// The application of a client that writes.
     fn application_of_producer(
         &self,
-        key: &'a ObservedClientKey,
+        key: &ObservedClientKey,
         client: &ObservedClient,
         groups: &BTreeSet<Arc<str>>,
     ) -> PipelineApplicationIdentity {
@@ -519,7 +574,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     /// The application of a client that only its name identifies.
     fn application_from_client_id(
         &self,
-        key: &'a ObservedClientKey,
+        key: &ObservedClientKey,
         client: &ObservedClient,
     ) -> PipelineApplicationIdentity {
         if let Some(owner) = self.application_from_generated_id(key) {
@@ -561,7 +616,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         key: &ObservedClientKey,
         client: &ObservedClient,
     ) -> &mut PipelineApplicationBuilder<'a> {
-        let measured = self.input.flows.client_metrics(&key.client_id, &key.host);
+        let measured = self.flows.client_metrics(&key.client_id, &key.host);
         let draft = self.applications.entry(owner.name).or_default();
         if owner.kind != ApplicationFramework::Clients {
             draft.kind = owner.kind;
@@ -583,8 +638,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         draft
     }
 
-    fn finish(self) -> PipelineGraph {
-        let input = self.input;
+    fn finish(self, input: &PipelineGraphInput) -> PipelineGraph {
         let drafts = self
             .applications
             .into_iter()

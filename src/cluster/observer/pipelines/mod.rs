@@ -12,4 +12,4 @@ mod names;
 mod tests;
 
 pub use graph::{GroupTopicLag, PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
-pub(crate) use names::is_observer_client;
+pub(crate) use names::{application_of_client, is_default_client_id, is_observer_client};

@@ -107,6 +107,8 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> Pipelin
                 measured: None,
                 first_fetches: Vec::new(),
                 read_replicas: Vec::new(),
+                writes: None,
+                awaits_process: false,
             }
         };
         let accounts: Vec<ConnectionTrafficReport> =
@@ -116,7 +118,7 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> Pipelin
             wall_ms: START_MS + i64::try_from(at.as_millis()).expect("small"),
             ..moment
         };
-        flows.apply_counts(&accounts, process, &moment);
+        flows.apply_counts(&accounts, process, &moment, false);
     }
     build_pipelines(&PipelineGraphInput {
         moment,
@@ -141,6 +143,8 @@ fn a_client_keeps_its_rate_and_count_when_its_process_is_found() {
         measured: None,
         first_fetches: Vec::new(),
         read_replicas: Vec::new(),
+        writes: None,
+        awaits_process: false,
     };
     let mut traffic = ObservedClientTraffic::default();
     let mut process = None;
@@ -153,39 +157,13 @@ fn a_client_keeps_its_rate_and_count_when_its_process_is_found() {
                 traffic.assign_process(report.clone(), process.clone(), moment.at_ms);
             }
         }
-        traffic.apply_counts(std::slice::from_ref(&report), |_| process.clone(), &moment);
+        traffic.apply_counts(std::slice::from_ref(&report), |_| process.clone(), &moment, false);
 
         let [(key, client)] = Vec::from_iter(traffic.clients())[..] else { panic!("two clients") };
         let stream = &client.streams[&stream_key];
         assert_eq!((&key.process, stream.record_count()), (&process, 2 * tick));
         assert!(tick < 60 || stream.records_per_s().rounded().abs_diff(20) <= 1, "{stream:?}");
     }
-}
-
-#[test]
-fn the_count_of_a_client_id_does_not_fall_when_one_of_its_clients_expires() {
-    let flow = ConnectionTopicTraffic { records: 2, bytes: 20, at: None, timestamp_ms: START_MS };
-    let report = |connection| ConnectionTrafficReport {
-        connection: ConnectionId(connection),
-        identity: Arc::default(),
-        flows: [((id_of("orders"), TopicTrafficDirection::Writes), flow)].into(),
-        pause_ms: 0,
-        throttle_ms: 0,
-        measured: None,
-        first_fetches: Vec::new(),
-        read_replicas: Vec::new(),
-    };
-    let process_of = |ConnectionId(id)| Some(LocalProcess { pid: id as u32, name: "shop".into() });
-    let mut traffic = ObservedClientTraffic::default();
-    let mut count_at = |seconds: u64, reports: &[ConnectionTrafficReport]| {
-        let moment = ClusterTime { at_ms: seconds * 1_000, ..ClusterTime::default() };
-        traffic.apply_counts(reports, process_of, &moment);
-        (traffic.clients().count(), traffic.written_by("").records)
-    };
-
-    assert_eq!(count_at(1, &[report(1), report(2)]), (2, 4));
-    assert_eq!(count_at(70, &[report(2)]), (1, 6));
-    assert_eq!(count_at(140, &[]), (0, 0), "it ends with the last client");
 }
 
 fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsumerGroup {

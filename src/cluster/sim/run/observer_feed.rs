@@ -279,6 +279,7 @@ impl SimObserver {
         self.observer.set_links(active_faults::link_reports(&world.links, &BTreeMap::new()));
         self.observer.set_ledger_report(world.ledger_report());
         self.observer.set_own_clients(world.own_clients());
+        self.observer.set_load_accounts(world.load_accounts());
         self.observer.set_audit_report(world.audited_losses().cloned());
         self.observer.confirm_audit(|epoch_of| {
             world.ack_audit().is_some_and(|audit| audit.has_checked_epochs(epoch_of))

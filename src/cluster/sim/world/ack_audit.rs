@@ -93,17 +93,20 @@ impl World {
         }
     }
 
+    /// Returns the partitions whose batch was acknowledged before.
     pub(super) fn audit_response(
         &mut self,
         id: BrokerId,
         response: &Response,
         producer: AuditedProducer,
-    ) {
-        let Response::Produce(response) = response else { return };
+    ) -> Vec<PartitionId> {
+        let Response::Produce(response) = response else { return Vec::new() };
         let newest_offset = self.newest_image().map_or(0, |image| image.end_offset);
         let node = &self.nodes[&id];
-        let (Some(state), Some(broker)) = (&mut self.ack_audit, &node.broker) else { return };
-        state.pending.entry(id).or_default().acknowledge(
+        let (Some(state), Some(broker)) = (&mut self.ack_audit, &node.broker) else {
+            return Vec::new();
+        };
+        let repeated = state.pending.entry(id).or_default().acknowledge(
             &mut state.audit,
             (broker, &node.disk),
             response,
@@ -112,6 +115,7 @@ impl World {
         // A broker with old metadata may no longer be the leader.
         state.is_due |=
             state.losses.is_none() || broker.metadata_image().end_offset < newest_offset;
+        repeated
     }
 
     pub(super) fn run_ack_audit_if_due(&mut self) {

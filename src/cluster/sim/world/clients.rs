@@ -244,7 +244,7 @@ impl World {
         }
 
         // Every simulated client is one of this program.
-        let producer = AuditedProducer::of_request(&request, true);
+        let producer = AuditedProducer::of_request(&request, connection, true);
         self.pending_requests.insert(
             token,
             SimUnansweredRequest {
@@ -279,7 +279,7 @@ impl World {
         let Some(pending) = self.pending_requests.remove(&token) else { return };
         let SimUnansweredRequest { client, connection, attempt, broker, header, producer } =
             pending;
-        self.count_response(broker, RequestKey { connection, token }, Some(&response));
+        self.track_deleted_offsets(broker, &response);
         let key =
             self.record_response_sent((client, connection, attempt), broker, &header, &response);
 
@@ -292,7 +292,9 @@ impl World {
             return;
         }
 
-        self.audit_response(broker, &response, producer);
+        // Only a response that is sent acknowledges records.
+        let repeated = self.audit_response(broker, &response, producer);
+        self.count_response(broker, RequestKey { connection, token }, Some(&response), &repeated);
         let response =
             if self.uses_codec { response_round_trip(&header, &response) } else { response };
 

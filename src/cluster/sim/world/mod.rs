@@ -317,6 +317,11 @@ impl World {
         self.clients.values().filter_map(|client| client.as_workload()?.to_own_client()).collect()
     }
 
+    /// What the loads have measured, also those that have ended.
+    pub(crate) fn load_accounts(&self) -> kafkarium_view::accounts::LoadAccounts {
+        self.command_ledger.load_accounts()
+    }
+
     /// See [`Ledger::forget_compacted_records`]. The clients of a seed track no compacted topic.
     fn forget_compacted_records(&mut self) {
         if !self.command_ledger.has_losses_in_gaps() {
@@ -569,6 +574,7 @@ impl World {
                             id,
                             RequestKey { connection: pending.connection, token },
                             None,
+                            &[],
                         );
                     }
                 }

@@ -26,14 +26,19 @@ const BAR_STEPS: u64 = crate::glyphs::SPARK.len() as u64 - 1;
 
 /// The values of the lowest and the highest bar.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ChartScale {
+pub(crate) struct ChartScale {
     bottom: u64,
     top: u64,
 }
 
 impl ChartScale {
+    /// The scale from 0 to a value.
+    pub(crate) fn up_to(top: u64) -> ChartScale {
+        ChartScale { bottom: 0, top }
+    }
+
     /// The scale of a producer, which has room for its peaks unless they follow a stall.
-    pub(super) fn of_rate(chart: &[Option<u64>], columns: TimeColumns) -> ChartScale {
+    pub(crate) fn of_rate(chart: &[Option<u64>], columns: TimeColumns) -> ChartScale {
         let sustained_count = columns.count_for(SUSTAINED_MS).max(1);
         let rates = chart.iter().flatten().copied().filter(|rate| *rate > PARTLY_SILENT);
         let mut usual = median(rates);
@@ -56,7 +61,7 @@ impl ChartScale {
     }
 
     /// The scale of a group. A lag that grows fills it, however large it was before.
-    pub(super) fn of_lag(chart: &[Option<u64>], trend: GroupLagTrend) -> ChartScale {
+    pub(crate) fn of_lag(chart: &[Option<u64>], trend: GroupLagTrend) -> ChartScale {
         let lags = || chart.iter().flatten().copied();
         let highest = lags().max().unwrap_or(0);
 
@@ -72,7 +77,7 @@ impl ChartScale {
     }
 
     /// The bar of a value. One beyond the scale has the highest bar.
-    pub(super) fn bar(self, value: u64) -> &'static str {
+    pub(crate) fn bar(self, value: u64) -> &'static str {
         bar_glyph(value.saturating_sub(self.bottom), (self.top - self.bottom).max(1))
     }
 }

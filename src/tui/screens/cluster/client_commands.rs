@@ -18,7 +18,7 @@ pub(crate) enum ClientAction {
 
 /// The selected client, while its row has the keys.
 pub(crate) fn selected_client(model: &Model) -> Option<&OwnClient> {
-    if model.screen != Screen::Cluster || model.cluster.broker_page.is_some() {
+    if model.screen != Screen::Cluster || model.cluster.has_page() {
         return None;
     }
 

@@ -47,18 +47,26 @@ impl<'a> ClientItem<'a> {
             ClientItem::Load(client) | ClientItem::Member { client, .. } => {
                 ClientRow::of_own_client(client)
             }
-            ClientItem::Producer(producer) => ClientRow::Producer(Arc::clone(&producer.client_id)),
+            ClientItem::Producer(producer) => {
+                ClientRow::Producer(Arc::clone(&producer.application))
+            }
             ClientItem::Group(group) => ClientRow::Group(Arc::clone(&group.row.name)),
             ClientItem::Error(error) => ClientRow::Error(error.key.clone()),
         }
     }
 
-    pub(super) fn name(self) -> &'a str {
+    /// The name that Pipelines has for it.
+    pub(super) fn name(self, view: &'a ClusterView) -> &'a str {
         let name = match self {
             ClientItem::Load(client) | ClientItem::Member { client, .. } => &client.name,
-            ClientItem::Producer(producer) => short_client_id(&producer.client_id),
+            ClientItem::Producer(producer) => &producer.application,
             ClientItem::Group(group) => &group.row.name,
-            ClientItem::Error(error) => short_client_id(&error.key.client),
+            ClientItem::Error(error) => {
+                match view.client_activity.applications.get(&error.key.client) {
+                    Some(application) => application,
+                    None => short_client_id(&error.key.client),
+                }
+            }
         };
         if name.is_empty() { "(no name)" } else { name }
     }
@@ -70,6 +78,11 @@ impl<'a> ClientItem<'a> {
             ClientItem::Producer(producer) => Some(producer.records_per_s),
             _ => None,
         }
+    }
+
+    /// How many acknowledged records a producer has lost; `None` if no loss is known.
+    pub(super) fn lost(self, view: &'a ClusterView) -> Option<u64> {
+        self.rate().and(view.client_activity.lost.get(self.name(view)).copied())
     }
 
     /// Its recent errors, the worst first. A group has those of all its members.
@@ -94,9 +107,7 @@ impl<'a> ClientItem<'a> {
             (ClientItem::Load(client) | ClientItem::Member { client, .. }, _) => {
                 client.client_id() == error.client
             }
-            (ClientItem::Producer(producer), _) if !error.is_of_client(&producer.client_id) => {
-                false
-            }
+            (ClientItem::Producer(producer), _) if !is_of_producer(error, producer) => false,
             (ClientItem::Producer(_), Group(_)) => false,
             // Its topics are only those that have accepted a record.
             (ClientItem::Producer(producer), Topic(topic)) => {
@@ -115,6 +126,10 @@ impl<'a> ClientItem<'a> {
             (ClientItem::Error(own), _) => own.key == *error,
         }
     }
+}
+
+fn is_of_producer(error: &ClientErrorKey, producer: &ProducerSummary) -> bool {
+    producer.client_ids.iter().any(|id| error.is_of_client(id))
 }
 
 fn groups_with_error<'a>(
@@ -147,11 +162,12 @@ fn is_resolved(view: &ClusterView, error: &ClientError) -> bool {
         return true;
     }
 
-    let loads = view.own_clients.iter().map(|load| (load.client_id(), load.acked_per_s));
-    let others = view.client_activity.producers.iter();
-    let others = others.map(|one| (Arc::clone(&one.client_id), one.records_per_s));
+    let mut loads = view.own_clients.iter().filter(|load| !load.acked_per_s.is_zero());
+    let producers = view.client_activity.producers.iter();
+    let mut others = producers.filter(|producer| !producer.records_per_s.is_zero());
     !matches!(key.resource, ClientErrorResource::Topic(_))
-        && loads.chain(others).any(|(id, rate)| key.is_of_client(&id) && !rate.is_zero())
+        && (loads.any(|load| key.is_of_client(&load.client_id()))
+            || others.any(|producer| is_of_producer(key, producer)))
 }
 
 pub(super) fn groups(view: &ClusterView) -> &[GroupSummary] {
@@ -185,7 +201,7 @@ pub(super) fn items<'a>(
 
     let loads = loads.into_iter().map(ClientItem::Load);
     let producers = loads.chain(producers.iter().map(ClientItem::Producer));
-    let mut items = List::new(producer_sort_columns(), producers)
+    let mut items = List::new(producer_sort_columns(view), producers)
         .sorted_unless_frozen(&model.cluster.producers, |item| item.row())
         .keys(|item| *item);
 
@@ -267,9 +283,11 @@ fn group_index(items: &[ClientItem<'_>], index: usize) -> Option<usize> {
 }
 
 /// The values by which producers are sorted.
-fn producer_sort_columns<'a>() -> Vec<Column<'a, ClientItem<'a>>> {
+fn producer_sort_columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, ClientItem<'a>>> {
     vec![
-        Column::name(BY_NAME, |item: &ClientItem<'a>| Cell::new(item.name(), ColorRole::Text)),
+        Column::name(BY_NAME, move |item: &ClientItem<'a>| {
+            Cell::new(item.name(view), ColorRole::Text)
+        }),
         Column::number(BY_RATE, |item: &ClientItem<'a>| {
             let rate = item.rate().map(|rate| rate.thousandths().into());
             Cell::new("", ColorRole::Text).sorted_as(rate)

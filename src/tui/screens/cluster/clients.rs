@@ -60,10 +60,10 @@ struct ClientLine<'a> {
 }
 
 impl<'a> ClientLine<'a> {
-    fn new(view: &ClusterView, item: ClientItem<'a>) -> ClientLine<'a> {
+    fn new(view: &'a ClusterView, item: ClientItem<'a>) -> ClientLine<'a> {
         ClientLine {
             item,
-            name: name_cell(item),
+            name: name_cell(view, item),
             value: value_cell(view, item),
             age: age_cell(view, item),
         }
@@ -96,9 +96,10 @@ impl TextWidths {
         let name_max = up_to_values.saturating_sub(GAP + value);
         let short_name_max = name_max.saturating_sub(GAP + DESCRIPTION_CELLS);
 
-        // An error is worth more than the whole name of its client.
+        // An error or a loss is worth more than the whole name of its client.
         let hides_error = |line: &ClientLine<'_>| {
-            line.name.width() > short_name_max && line.item.unresolved_errors(view).next().is_some()
+            let has_error = line.item.unresolved_errors(view).next().is_some();
+            line.name.width() > short_name_max && (has_error || line.item.lost(view).is_some())
         };
         let limit = if lines.iter().any(hides_error) { short_name_max } else { name_max };
 
@@ -136,7 +137,7 @@ pub(super) fn draw(
     // A selected name that is shortened stands whole below the rows, but not in place of its own
     // row or that of the first group.
     if let Some(selected) = selected
-        && let name_cells = name_cell(items[selected]).width()
+        && let name_cells = name_cell(view, items[selected]).width()
         && name_cells > widths.name
     {
         let name_rows = usize::from(name_cells.div_ceil(area.width.saturating_sub(2).max(1)));
@@ -155,7 +156,7 @@ pub(super) fn draw(
     let title_errors = if has_error_row { &[] } else { &hidden_errors[..] };
     let has_only_groups =
         frame.is_lesson_view && items.iter().all(|item| matches!(item, ClientItem::Group(_)));
-    let panel = title(pen.theme, model, frame, has_only_groups, title_errors);
+    let panel = title(pen.theme, model, view, frame, has_only_groups, title_errors);
 
     let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
     let is_denied = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);
@@ -182,12 +183,13 @@ pub(super) fn draw(
 fn title<'a>(
     theme: &Theme,
     model: &Model,
+    view: &ClusterView,
     frame: ScreenLayout,
     has_only_groups: bool,
     errors: &[&ClientError],
 ) -> Panel<'a> {
     if let [first, others @ ..] = errors {
-        let client = to_single_line(ClientItem::Error(first).name());
+        let client = to_single_line(ClientItem::Error(first).name(view));
         let text = format!("{} {client}: {}", glyphs::ATTENTION, error_text(first, others.len()));
 
         let cells = frame.area.width.saturating_sub(COUNT_CELLS);
@@ -242,14 +244,14 @@ fn indent(item: ClientItem<'_>) -> &'static str {
     if matches!(item, ClientItem::Member { is_below_group: true, .. }) { MEMBER_INDENT } else { "" }
 }
 
-fn name_cell(item: ClientItem<'_>) -> Cell<'_> {
+fn name_cell<'a>(view: &'a ClusterView, item: ClientItem<'a>) -> Cell<'a> {
     match item {
-        ClientItem::Group(group) => group_cell(group, item.name().to_owned()),
-        _ => Cell::new(format!("{}{}", indent(item), item.name()), ColorRole::Client),
+        ClientItem::Group(group) => group_cell(group, item.name(view).to_owned()),
+        _ => Cell::new(format!("{}{}", indent(item), item.name(view)), ColorRole::Client),
     }
 }
 
-/// Draws the row's worst error, or else what it does, between its name and its value in `row`.
+/// Draws the row's worst error, its outage, its loss, or else what it does, between its name and its value in `row`.
 fn draw_description(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -273,6 +275,10 @@ fn draw_description(
         (describe_error(error, other_count, cells_max), error_style(pen.theme, error))
     } else if let Some(text) = describe_outage(view, line.item, cells_max) {
         (text, pen.theme.bold(ColorRole::Lag))
+    } else if let Some(lost) = line.item.lost(view) {
+        let whole = format!("{} {} lost", glyphs::DEAD, pluralize(lost, "record"));
+        let short = format!("{} lost", format_count(lost));
+        (longest_fitting(&[&whole, &short], cells_max).to_owned(), pen.theme.bold(ColorRole::Dead))
     } else {
         // The text must not change with the digits of the value.
         let steady_end = end.min(row.right().saturating_sub(VALUE_CELLS + GAP));
@@ -364,9 +370,9 @@ fn age_cell<'a>(view: &ClusterView, item: ClientItem<'_>) -> Cell<'a> {
 /// Draws the chart of a row on the axis.
 fn draw_chart(pen: &mut Pen<'_>, view: &ClusterView, item: ClientItem<'_>, axis: TimeAxis, y: u16) {
     let (subject, role) = match item {
-        ClientItem::Load(load) => (ChartSubject::Rate(load.client_id()), ColorRole::SyncLow),
+        ClientItem::Load(load) => (ChartSubject::Rate(Arc::clone(&load.name)), ColorRole::SyncLow),
         ClientItem::Producer(producer) => {
-            (ChartSubject::Rate(Arc::clone(&producer.client_id)), ColorRole::SyncLow)
+            (ChartSubject::Rate(Arc::clone(&producer.application)), ColorRole::SyncLow)
         }
         ClientItem::Group(group) => {
             let role = problem_role(group).unwrap_or(ColorRole::Faint);

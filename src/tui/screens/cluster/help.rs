@@ -7,9 +7,9 @@ pub(super) const PARAGRAPHS: &[&str] = &[
      logarithmic scale. Topics are collapsed if rows are scarce, healthy ones first and never \
      that of the selected partition: ↵ expands one, and Esc collapses it again.",
     "Producers follow with their rate, then the consumer groups with their lag, the worst first. \
-     Their charts share the axis of the timeline, on which ✕ marks a fault. An error stands in the \
-     row of its client, where w lists all errors. ↵ on any row opens its details. Kafka's internal \
-     topics have a row with i, or if only they have a problem.",
+     Their charts share the axis of the timeline, on which ✕ marks a fault. An error or a loss \
+     stands in the row of its client. ↵ on any row opens its details, and w explains it. Kafka's \
+     internal topics have a row with i, or if only they have a problem.",
     "In a failover the diamond moves to another broker, the leader epoch rises by one, and the \
      ISR shrinks. When the broker is back, it catches up and joins the ISR.",
     "v shows the selected topic as a scene: its records travel from the producers through the \

@@ -47,14 +47,14 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Faults),
     key_binding("b", "the page of the broker", crate::screens::broker::open)
         .with_hint(7, "b", |_| "broker page")
-        .in_menu_if(|model| !is_on_client(model)),
+        .in_menu_if(|model| !has_client_menu(model)),
     RESTART.with_hint(2, "R", start_hint),
     hint_only_binding("R", 7, |model| label_if(!is_selected_broker_dead(model), "restart"))
         .with_requirement(KeyBindingRequirement::Faults),
     SUSPEND
         .with_hint(10, "S", |model| label_if(!is_on_client(model), changes::suspend_hint(model))),
     POWER_LOSS,
-    CUT.with_hint(11, "X", |_| "cut"),
+    CUT.with_hint(11, "X", |_| "cut").in_menu_if(|model| !has_client_menu(model)),
     PRODUCE.with_hint(3, "p", |model| label_if(has_rows(model), "produce")),
     CONSUME.with_hint(4, "c", |model| label_if(has_rows(model), "consume")),
     NEW_TOPIC
@@ -83,7 +83,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
                 "elect preferred",
             )
         })
-        .in_menu_if(|model| has_rows(model) && !is_on_client(model)),
+        .in_menu_if(|model| has_rows(model) && !has_client_menu(model)),
     DEMO.in_menu_if(|model| model.view.own_clients.iter().all(|client| &*client.name != "demo")),
     key_binding("i", "show internal topics", update::toggle_internal_topics),
     key_binding("s", "sort", update::cycle_sort).with_commands(&["sort"]).with_hint(
@@ -105,6 +105,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
 
 fn is_on_client(model: &Model) -> bool {
     selected_client(model).is_some()
+}
+
+/// Whether `x` is about a producer or a member, and so offers nothing for the broker.
+fn has_client_menu(model: &Model) -> bool {
+    is_on_client(model) || model.cluster.focused_client_row().is_some_and(|row| row.is_producer())
 }
 
 fn is_on_load(model: &Model) -> bool {

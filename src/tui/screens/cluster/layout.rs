@@ -407,7 +407,7 @@ pub(super) fn current_layout(model: &Model) -> Option<ClusterLayout> {
 
 /// The last rows of a frame's body that the Cluster screen leaves to the timeline.
 pub(crate) fn spare_rows(model: &Model, view: &ClusterView, frame: ScreenLayout) -> u16 {
-    let shows_table = model.cluster.broker_page.is_none() && !model.cluster.shows_scene;
+    let shows_table = !model.cluster.has_page() && !model.cluster.shows_scene;
     if shows_table { ClusterLayout::new(model, view, frame).spare_rows } else { 0 }
 }
 

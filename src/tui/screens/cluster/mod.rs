@@ -20,7 +20,9 @@ mod update;
 mod view;
 mod welcome;
 
+pub(crate) use chart_scale::ChartScale;
 pub(crate) use layout::{spare_rows, table_capacity};
+pub(crate) use own_clients::actions as own_client_actions;
 pub use state::ClusterPane;
 pub(crate) use state::{ClusterScreen, WINDOW_MS};
 

@@ -23,7 +23,7 @@ pub(super) fn open_rate_form(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The commands on a client.
-pub(super) fn actions(client: &OwnClient) -> Actions {
+pub(crate) fn actions(client: &OwnClient) -> Actions {
     if client.group.is_some() {
         return changes::consumer_actions(&client.name);
     }

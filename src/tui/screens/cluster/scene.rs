@@ -34,10 +34,7 @@ impl Model {
             });
         }
 
-        if self.screen == Screen::Cluster
-            && self.cluster.shows_scene
-            && self.cluster.broker_page.is_none()
-        {
+        if self.screen == Screen::Cluster && self.cluster.shows_scene && !self.cluster.has_page() {
             self.scene_of_selection()
         } else {
             None

@@ -14,11 +14,13 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::menu::Actions;
 use crate::screen::Screen;
-use crate::screens::{groups, partition};
+use crate::screens::{application, groups, partition};
 use crate::selection::{SelectedItem, broker_item};
 use crate::update::changes;
 use crate::update::toasts::show_refusal;
-use kafkarium_view::{ExplanationSubject, PartitionName, PartitionRow, TopicRowSummary};
+use kafkarium_view::{
+    ExplanationSubject, PartitionName, PartitionRow, ProducerSummary, TopicRowSummary,
+};
 use std::mem::discriminant;
 use std::sync::Arc;
 
@@ -59,15 +61,16 @@ pub(crate) fn topic_of_client_row(model: &Model) -> Option<Arc<str>> {
         ClientRow::Load(_) => {
             return selected_client(model)?.topics.first().map(|topic| topic.as_str().into());
         }
-        ClientRow::Producer(id) => {
-            let mut producers = model.view.client_activity.producers.iter();
-            return producers.find(|one| one.client_id == *id)?.topics.first().cloned();
-        }
+        ClientRow::Producer(name) => return find_producer(model, name)?.topics.first().cloned(),
         ClientRow::Consumer(_) => selected_client(model)?.group.as_ref()?,
         ClientRow::Group(name) => name,
         ClientRow::Error(_) => return None,
     };
     listed_groups(&model.view).iter().find(|one| one.row.name == *group)?.topics.first().cloned()
+}
+
+fn find_producer<'a>(model: &'a Model, name: &str) -> Option<&'a ProducerSummary> {
+    model.view.client_activity.producers.iter().find(|producer| *producer.application == *name)
 }
 
 /// What `w` explains for the highlighted client or group: the errors, if it has had one lately.
@@ -79,7 +82,13 @@ pub(crate) fn client_subject(model: &Model) -> Option<ExplanationSubject> {
     Some(match (item.and_then(|item| item.errors(&model.view).next()), row) {
         (Some(error), _) => ExplanationSubject::ClientError(error.key.clone()),
         (None, ClientRow::Group(name)) => ExplanationSubject::Group(Arc::clone(name)),
-        (None, _) => ExplanationSubject::Headline,
+        (None, ClientRow::Load(name) | ClientRow::Producer(name)) => {
+            ExplanationSubject::Application(Arc::clone(name))
+        }
+        (None, ClientRow::Consumer(_)) => {
+            ExplanationSubject::Group(selected_client(model)?.group.clone()?)
+        }
+        (None, ClientRow::Error(_)) => ExplanationSubject::Headline,
     })
 }
 
@@ -88,6 +97,10 @@ pub(super) fn actions(model: &Model) -> Actions {
     match (selected_client(model), model.cluster.focused_client_row()) {
         (Some(client), _) => own_clients::actions(client),
         (None, Some(ClientRow::Group(name))) => groups::group_actions(name),
+        (None, Some(ClientRow::Producer(name))) => {
+            let client_ids = find_producer(model, name).into_iter().flat_map(|one| &one.client_ids);
+            application::client_actions(&model.view, name, client_ids)
+        }
         (None, _) => changes::broker_and_partition_actions(model),
     }
 }
@@ -118,7 +131,8 @@ pub(super) fn resolve_selection(model: &mut Model) -> Vec<SelectedItem> {
             return vec![named("client", name)];
         }
         Some(ClientRow::Group(name)) => Some(named("group", name)),
-        Some(ClientRow::Producer(_) | ClientRow::Error(_)) => None,
+        Some(ClientRow::Producer(name)) => Some(named("producer", name)),
+        Some(ClientRow::Error(_)) => None,
         None => model.cluster.list.current().map(|name| named("topic", &name.topic)),
     };
     row.into_iter().chain(broker_item(model)).collect()

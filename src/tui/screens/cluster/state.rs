@@ -24,7 +24,7 @@ pub enum ClusterPane {
 pub enum ClientRow {
     /// One of the console's loads, by its name.
     Load(Arc<str>),
-    /// Any other producer, by its client id.
+    /// Any other producer, by the name of its application.
     Producer(Arc<str>),
     /// A group member that the console has started, by its client id.
     Consumer(Arc<str>),
@@ -67,6 +67,8 @@ pub struct ClusterScreen {
     pub shows_internal: bool,
     /// The page of the selected broker replaces the table (`b`).
     pub broker_page: Option<crate::screens::broker::BrokerPage>,
+    /// The page of a client's application replaces it (`↵`).
+    pub application_page: Option<crate::screens::application::ApplicationPage>,
     /// The scene replaces the table (`v`).
     pub shows_scene: bool,
     /// How many layers the scene has (`L`).
@@ -103,6 +105,7 @@ impl Default for ClusterScreen {
             dense: false,
             shows_internal: false,
             broker_page: None,
+            application_page: None,
             shows_scene: false,
             scene_layers: 0,
             window_ms: WINDOW_MS,
@@ -118,6 +121,16 @@ impl Default for ClusterScreen {
 }
 
 impl ClusterScreen {
+    /// Whether the page of a broker or of an application replaces the screen.
+    pub(crate) fn has_page(&self) -> bool {
+        self.broker_page.is_some() || self.application_page.is_some()
+    }
+
+    pub(crate) fn close_page(&mut self) {
+        self.broker_page = None;
+        self.application_page = None;
+    }
+
     /// The selected row among the clients, while its pane gets the keys.
     pub(crate) fn focused_client_row(&self) -> Option<&ClientRow> {
         if self.pane == ClusterPane::Clients { self.client_row.as_ref() } else { None }

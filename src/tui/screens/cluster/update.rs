@@ -19,7 +19,7 @@ use crate::list::input::sort_by_next_column;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
-use crate::screens::{MouseClick, groups, partition, topics};
+use crate::screens::{MouseClick, application, groups, partition, topics};
 use crate::selection::SCHEMAS_TOPIC;
 use crate::update::toasts::dismiss_notices;
 use crate::update::{changes, press_key};
@@ -38,9 +38,10 @@ const LAG_COLUMN_HOLD_MS: u64 = 10_000;
 
 /// Opens the screen as it was; if it is open already, goes one step back.
 pub(super) fn open_or_go_back(model: &mut Model) -> Vec<Cmd> {
-    if model.cluster.broker_page.take().is_none() && model.screen == Screen::Cluster {
+    if !model.cluster.has_page() && model.screen == Screen::Cluster {
         return go_back(model);
     }
+    model.cluster.close_page();
     model.screen = Screen::Cluster;
     Vec::new()
 }
@@ -70,7 +71,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 /// Selects a partition in the list, which may be filtered.
 pub(crate) fn select_partition(model: &mut Model, name: PartitionName, filter: &str) {
     model.screen = Screen::Cluster;
-    model.cluster.broker_page = None;
+    model.cluster.close_page();
     model.cluster.focus_partitions();
     model.cluster.list.set_filter(filter);
     model.cluster.list.select_item(name);
@@ -145,8 +146,15 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
             groups::show_group(model, name);
             return Vec::new();
         }
-        Some(ClientRow::Load(_) | ClientRow::Consumer(_)) => return changes::open_actions(model),
-        Some(ClientRow::Producer(_) | ClientRow::Error(_)) => return press_key(model, "w"),
+        Some(ClientRow::Load(name) | ClientRow::Producer(name)) => {
+            return application::open(model, name);
+        }
+        Some(ClientRow::Consumer(_)) => {
+            // The application of a built-in member has the name of its group.
+            let group = selected_client(model).and_then(|client| client.group.clone());
+            return group.map(|group| application::open(model, group)).unwrap_or_default();
+        }
+        Some(ClientRow::Error(_)) => return press_key(model, "w"),
         None if model.cluster.pane == ClusterPane::Timeline
             || model.cluster.list.selected.is_none() =>
         {

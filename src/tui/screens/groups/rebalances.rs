@@ -5,9 +5,7 @@ use crate::list::{Cell, Column, List};
 use crate::numbers::{format_duration, pluralize};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
-use kafkarium_view::{
-    ClusterView, GroupDetail, GroupRebalance, GroupState, RebalanceOutcome, shorten_member_ids,
-};
+use kafkarium_view::{ClusterView, GroupDetail, GroupRebalance, GroupState, RebalanceOutcome};
 
 /// The rebalances, each as its index.
 pub(super) fn rebalance_list<'a>(view: &'a ClusterView, group: &'a GroupDetail) -> List<'a, usize> {
@@ -42,7 +40,7 @@ pub(super) fn rebalance_list<'a>(view: &'a ClusterView, group: &'a GroupDetail) 
         })
         .priority(1),
         Column::text("WHY", 20, move |at: &usize| {
-            Cell::new(format_cause(group, &group.rebalances[*at]), role(*at))
+            Cell::new(group.describe_cause(&group.rebalances[*at]), role(*at))
         })
         .preferring(44),
         Column::word("MEMBERS", move |at: &usize| Cell::new(outcome(*at).0, role(*at))).priority(3),
@@ -53,14 +51,6 @@ pub(super) fn rebalance_list<'a>(view: &'a ClusterView, group: &'a GroupDetail) 
     List::new(columns, 0..group.rebalances.len())
         .titled(Panel::new("Rebalances").with_note("newest first"))
         .if_empty("none since this coordinator took over", ColorRole::Dim)
-}
-
-/// The cause, in which present members have their short names.
-fn format_cause(group: &GroupDetail, rebalance: &GroupRebalance) -> String {
-    let members = group.members.iter().filter(|member| !member.id.is_empty());
-    let cause = members
-        .fold(rebalance.cause.clone(), |cause, member| cause.replace(&*member.id, &member.label()));
-    shorten_member_ids(&cause).to_string()
 }
 
 /// The generation after a rebalance; none if it is in progress, if another one interrupted it, or

@@ -68,7 +68,7 @@ pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
 /// Opens the filter of the list, to find another partition.
 pub(super) fn open_partition_filter(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Cluster;
-    model.cluster.broker_page = None;
+    model.cluster.close_page();
     vec![Cmd::Press("/")]
 }
 

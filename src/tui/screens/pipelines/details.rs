@@ -1,4 +1,6 @@
-//! The details of an application or topic.
+//! The summaries of applications and topics, their traffic, and the details of a topic.
+//!
+//! Not here: the details of an application (`screens/application`).
 
 use super::SelectablePipelineNode;
 use crate::glyphs;
@@ -8,8 +10,7 @@ use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
 use kafkarium_view::{
-    ClusterView, PartitionSeverity, PipelineApplication, PipelineEdge, PipelineGraph,
-    PipelineTopic, labeled_client_metrics,
+    ClusterView, PartitionSeverity, PipelineApplication, PipelineEdge, PipelineGraph, PipelineTopic,
 };
 use ratatui::layout::Rect;
 
@@ -101,22 +102,15 @@ pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineN
     }
 }
 
-/// Draws the properties of an application or topic, each wrapped beside its label.
-pub(super) fn draw_node_details(
+/// Draws the properties of a topic, each wrapped beside its label.
+pub(super) fn draw_topic_details(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     pipelines: &PipelineGraph,
-    node: &SelectablePipelineNode,
+    name: &str,
     area: Rect,
 ) {
-    let lines = match node {
-        SelectablePipelineNode::Application(name) => {
-            pipelines.application(name).map(|application| application_lines(pipelines, application))
-        }
-        SelectablePipelineNode::Topic(name) => {
-            find_topic(pipelines, name).map(|topic| topic_lines(view, pipelines, topic))
-        }
-    };
+    let lines = find_topic(pipelines, name).map(|topic| topic_lines(view, pipelines, topic));
 
     let theme = pen.theme;
     let mut y = area.y;
@@ -136,75 +130,6 @@ pub(super) fn draw_node_details(
 }
 
 type NodeDetailLines = Vec<(&'static str, String, ColorRole)>;
-
-/// The properties of an application: first what slows it down, then what it is.
-fn application_lines(
-    pipelines: &PipelineGraph,
-    application: &PipelineApplication,
-) -> NodeDetailLines {
-    let mut lines = Vec::new();
-    if let Some(bottleneck) = pipelines
-        .bottleneck
-        .as_ref()
-        .filter(|bottleneck| bottleneck.application == application.name)
-    {
-        let records = format_count(bottleneck.waits);
-        let age = format_duration(bottleneck.behind_ms);
-        let text = format!("{records} records in {}, the oldest for {age}", bottleneck.topic);
-        lines.push(("waiting", text, ColorRole::Lag));
-    }
-    for edge in application.reads.iter().filter(|edge| edge.waits.is_pending()) {
-        lines.push((
-            "last lag",
-            format!("{}: {}", edge.topic, edge.waits.format(|lag| pluralize(lag, "record"))),
-            ColorRole::Dim,
-        ));
-    }
-    if application.throttle_ms > 0 {
-        let text = format!(
-            "for up to {}: it has used up a quota",
-            format_duration(application.throttle_ms)
-        );
-        lines.push(("throttled", text, ColorRole::Lag));
-    }
-
-    if !application.groups.is_empty() {
-        let text = format!(
-            "{}, {}",
-            application.groups.join(", "),
-            pluralize(application.members as u64, "member")
-        );
-        lines.push(("group", text, ColorRole::Text));
-    }
-    if !application.kind.label().is_empty() {
-        lines.push(("runs on", application.kind.label().to_owned(), ColorRole::Text));
-    }
-    if !application.software.is_empty() {
-        lines.push(("software", application.software.join(", "), ColorRole::Text));
-    }
-    if !application.processes.is_empty() {
-        let named = application
-            .processes
-            .iter()
-            .map(|process| format!("{} ({})", process.name, process.pid));
-        lines.push(("process", named.collect::<Vec<_>>().join(", "), ColorRole::Text));
-    }
-    lines.extend(
-        labeled_client_metrics(&application.measured)
-            .into_iter()
-            .map(|(name, value)| (name, value, ColorRole::Text)),
-    );
-
-    let own: Vec<&str> =
-        application.writes.iter().filter(|edge| edge.own).map(|edge| &*edge.topic).collect();
-    if !own.is_empty() {
-        lines.push(("its own", own.join(", "), ColorRole::Text));
-    }
-    if let Some(reason) = &application.guessed {
-        lines.push(("a guess", reason.clone(), ColorRole::Dim));
-    }
-    lines
-}
 
 /// The properties of a topic: its partitions, its rate, and the applications that use it.
 fn topic_lines(
@@ -318,8 +243,11 @@ pub(super) fn draw_traffic(
         number("AGE", |edge| edge.age_ms, format_duration).priority(1),
     ];
 
-    List::new(columns, rows)
-        .sortable_table(&TRAFFIC, cursor)
-        .titled(Panel::new("Traffic"))
-        .draw(pen, area);
+    let panel = match node {
+        SelectablePipelineNode::Application(name) => {
+            Panel::new(format!("Traffic of {name}")).with_keys([("↵", "details")])
+        }
+        SelectablePipelineNode::Topic(_) => Panel::new("Traffic"),
+    };
+    List::new(columns, rows).sortable_table(&TRAFFIC, cursor).titled(panel).draw(pen, area);
 }

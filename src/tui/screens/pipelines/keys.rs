@@ -12,7 +12,7 @@ use crate::list::input::start_filter;
 pub(super) const KEYS: &[KeyBinding] =
     &[
         help_only_binding("h j k l", "select"),
-        key_binding("↵", "open the group or topic", update::open_selected)
+        key_binding("↵", "open the application or topic", update::open_selected)
             .with_hint(2, "↵", update::enter_key_hint)
             .in_menu_if(|model| !update::enter_key_hint(model).is_empty()),
         key_binding("b", "browse the topic's records", update::browse_topic)

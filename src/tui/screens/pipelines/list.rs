@@ -251,9 +251,18 @@ pub(super) fn draw_list_and_details(
         stack(frame.body, [(1, detail_rows), (0, list.full_height()), (1, u16::MAX)]);
     list.draw(pen, above);
 
-    let inside = Panel::new(&**selected.name()).draw(pen, below);
-    match sampled_application(model, selected) {
-        Some((sampling, name)) => records::draw_sampled_records(pen, view, sampling, name, inside),
-        None => details::draw_node_details(pen, view, pipelines, selected, inside),
+    let title = Panel::new(&**selected.name());
+    match (sampled_application(model, selected), selected) {
+        (Some((sampling, name)), _) => {
+            let inside = title.draw(pen, below);
+            records::draw_sampled_records(pen, view, sampling, name, inside);
+        }
+        (None, SelectablePipelineNode::Topic(name)) => {
+            let inside = title.draw(pen, below);
+            details::draw_topic_details(pen, view, pipelines, name, inside);
+        }
+        (None, SelectablePipelineNode::Application(_)) => {
+            details::draw_traffic(pen, pipelines, selected, &model.pipelines.traffic, below);
+        }
     }
 }

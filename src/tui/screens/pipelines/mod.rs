@@ -23,7 +23,6 @@ pub(crate) use update::{on_sample_reply, request_sample};
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
-use crate::screen::Screen;
 
 /// How many samples the histories have: as many cells as a box shows.
 const SAMPLES: usize = 16;
@@ -31,7 +30,7 @@ const SAMPLES: usize = 16;
 /// The name, keys and handlers of the Pipelines screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Pipelines",
-    tab: key_binding("8", "pipelines", |model| super::show_screen(model, Screen::Pipelines)),
+    tab: key_binding("8", "pipelines", update::open_graph),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Less,

@@ -49,6 +49,8 @@ pub struct PipelinesScreen {
     pub searched: String,
     /// Records of the selected application, if they are shown.
     pub sampling: Option<PipelineSamplePaneState>,
+    /// The page of an application replaces the screen (`↵`).
+    pub application_page: Option<crate::screens::application::ApplicationPage>,
     /// The places of the items.
     pub(super) layout: PipelineLayoutCache,
 }

@@ -18,13 +18,20 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
 use crate::screen::Screen;
-use crate::screens::{MouseClick, dismiss_or_show_cluster, groups, records, topics};
+use crate::screens::{MouseClick, application, dismiss_or_show_cluster, records, topics};
 use crate::search::matches_search;
 use crate::selection::SelectedItem;
 use crate::update::toasts::{dismiss_notices, show_toast};
 use kafkarium_command::{Command, Reply};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// Opens the screen, without the page of an application.
+pub(super) fn open_graph(model: &mut Model) -> Vec<Cmd> {
+    model.pipelines.application_page = None;
+    model.screen = Screen::Pipelines;
+    Vec::new()
+}
 
 /// Whether a sorted list is shown in place of the tree.
 pub(super) fn shows_sorted_list(model: &Model) -> bool {
@@ -107,21 +114,12 @@ fn selected_node(model: &Model) -> Option<SelectablePipelineNode> {
     model.pipelines.selected_node(model.view.pipelines.as_deref()?)
 }
 
-/// The group of the selected application, if it has one.
-fn application_group(model: &Model, name: &str) -> Option<Arc<str>> {
-    model.view.pipelines.as_ref()?.application(name)?.groups.first().cloned()
-}
-
 /// What `↵` opens, in a word.
 pub(super) fn enter_key_hint(model: &Model) -> &'static str {
     match selected_node(model) {
         Some(SelectablePipelineNode::Topic(_)) => "topic",
-        Some(SelectablePipelineNode::Application(name))
-            if application_group(model, &name).is_some() =>
-        {
-            "group"
-        }
-        _ => "",
+        Some(SelectablePipelineNode::Application(_)) => "details",
+        None => "",
     }
 }
 
@@ -134,18 +132,13 @@ pub(super) fn browse_key_hint(model: &Model) -> &'static str {
     }
 }
 
-/// Opens a topic on the Topics screen, or the application's group on the Groups screen.
+/// Opens a topic on the Topics screen, or the page of an application.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match selected_node(model) {
-        Some(SelectablePipelineNode::Topic(name)) => return topics::show_topic(model, name),
-        Some(SelectablePipelineNode::Application(name)) => {
-            if let Some(group) = application_group(model, &name) {
-                groups::show_group(model, group);
-            }
-        }
-        None => {}
+        Some(SelectablePipelineNode::Topic(name)) => topics::show_topic(model, name),
+        Some(SelectablePipelineNode::Application(name)) => application::open(model, name),
+        None => Vec::new(),
     }
-    Vec::new()
 }
 
 /// Follows the search, and says if the graph lacks the topic that another screen has selected.
@@ -209,6 +202,7 @@ const RECORDS: usize = 60;
 /// Requests the records of the selected application, if they are shown and there may be newer ones.
 pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
     if model.screen != Screen::Pipelines
+        || model.pipelines.application_page.is_some()
         || model.past.is_some()
         || model.pipelines.sampling.is_none()
     {

@@ -1,4 +1,4 @@
-//! Draws the Pipelines screen: the graph, and the details of the selected item.
+//! Draws the Pipelines screen: the graph, and the traffic of the selected item.
 //!
 //! ```text
 //! ╭ ▸ source ──────╮      ╭ ≡ topic ───────╮      ╭ ƒ application ─╮
@@ -87,18 +87,23 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         draw_node(pen, pipelines, plan, (node, name), *cells, **node == selected);
     }
 
-    let inside = Panel::new(&**selected.name())
-        .with_note(details::node_kind(pipelines, &selected))
-        .draw(pen, left);
-    details::draw_node_details(pen, view, pipelines, &selected, inside);
+    // An application has a page for its details.
+    let rest = match &selected {
+        SelectablePipelineNode::Topic(name) => {
+            let inside = Panel::new(&**name).with_note("topic").draw(pen, left);
+            details::draw_topic_details(pen, view, pipelines, name, inside);
+            right
+        }
+        SelectablePipelineNode::Application(_) => left.union(right),
+    };
     match sampled_application(model, &selected) {
         Some((sampling, name)) => {
-            let inside = Panel::new("Records")
+            let inside = Panel::new(format!("Records of {name}"))
                 .with_note(records::format_topics(sampling, name))
-                .draw(pen, right);
+                .draw(pen, rest);
             records::draw_sampled_records(pen, view, sampling, name, inside);
         }
-        None => details::draw_traffic(pen, pipelines, &selected, &model.pipelines.traffic, right),
+        None => details::draw_traffic(pen, pipelines, &selected, &model.pipelines.traffic, rest),
     }
 }
 

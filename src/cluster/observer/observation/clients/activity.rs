@@ -6,13 +6,15 @@ use super::super::Observer;
 use super::super::outages::ObservedOutages;
 use super::ObservedClients;
 use super::groups::ObservedGroups;
-use crate::chart_history::{ChartHistory, ProducerReading};
+use crate::chart_history::{ChartHistory, ProducerReading, WaitReading};
 use crate::client_counters::TopicTrafficDirection;
-use crate::pipelines::is_observer_client;
+use crate::client_identity::ObservedClientKey;
+use crate::pipelines::client_traffic::CLIENT_EXPIRY_MS;
+use crate::pipelines::{application_of_client, is_default_client_id, is_observer_client};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_view::{
     ChartSubject, ClientActivity, ClusterView, LISTED_PRODUCERS_MAX, MemberSummary, OwnClient,
-    ProducerSummary, Rate, TimeColumns,
+    ProducerSummary, Rate, TimeColumns, load_client_id, short_client_id,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,12 +26,13 @@ const IN_FLIGHT_MS: u64 = 2_000;
 /// minute, so that a single record moves no rows.
 const COMMAND_SECONDS_MIN: usize = 4;
 
-/// The writes of all clients with one client id.
+/// The writes of all clients of one application.
 #[derive(Default)]
 struct ProducerTotals<'a> {
     records_per_s: Rate,
     topics: BTreeSet<&'a str>,
-    last_write_ms: u64,
+    client_ids: BTreeSet<&'a Arc<str>>,
+    chart_names: BTreeSet<Arc<str>>,
 }
 
 /// Combines the traffic of clients, the members of groups, and the history of both.
@@ -52,43 +55,42 @@ impl<'a> ActivityReader<'a> {
         }
     }
 
-    /// What each load and each other producer has written, by client id.
-    pub(crate) fn producer_readings(&self) -> Vec<(Arc<str>, ProducerReading)> {
-        let loads = self.loads().map(|load| {
-            let records = self.clients.records_of_load(load);
-            (load.client_id(), ProducerReading { records, since_ms: 0 })
-        });
-        let others = self.other_producers().into_keys();
-        loads
-            .chain(others.map(|id| (Arc::clone(id), self.clients.traffic.written_by(id))))
-            .collect()
-    }
-
-    /// The activity that belongs to the groups, the errors and the timeline of a view.
+    /// The activity that belongs to the groups, the errors and the timeline of a view, without the
+    /// losses.
     pub(crate) fn activity(&self, view: &ClusterView, columns: usize) -> ClientActivity {
+        let end_ms = view.timeline.end_ms.max(view.at_ms);
+        let columns = TimeColumns::new(end_ms, view.timeline.window_ms, columns);
+
         let mut others = Vec::from_iter(self.other_producers());
         let omitted_producers = others.len().saturating_sub(LISTED_PRODUCERS_MAX);
         if omitted_producers > 0 {
             others.sort_by_key(|(_, totals)| Reverse(totals.records_per_s));
             others.truncate(LISTED_PRODUCERS_MAX);
-            others.sort_by_key(|(id, _)| *id);
+            others.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
-        let producers = Vec::from_iter(others.into_iter().map(|(id, totals)| ProducerSummary {
-            client_id: Arc::clone(id),
-            topics: totals.topics.into_iter().map(Arc::from).collect(),
-            records_per_s: totals.records_per_s,
-        }));
+
+        let mut charts = BTreeMap::new();
+        let mut producers = Vec::new();
+        for (application, totals) in others {
+            let rates = totals.chart_names.into_iter().map(ChartSubject::Rate);
+            let chart = self.charts.combined_chart(rates, columns, u64::saturating_add);
+            charts.insert(ChartSubject::Rate(Arc::clone(&application)), chart);
+            producers.push(ProducerSummary {
+                application,
+                client_ids: totals.client_ids.into_iter().cloned().collect(),
+                topics: totals.topics.into_iter().map(Arc::from).collect(),
+                records_per_s: totals.records_per_s,
+            });
+        }
+        for load in self.clients.running_loads() {
+            let chart = self.charts.chart(&ChartSubject::Rate(load.client_id()), columns);
+            charts.insert(ChartSubject::Rate(Arc::clone(&load.name)), chart);
+        }
 
         let groups = view.group_summaries.iter().flat_map(|groups| &groups.rows);
         let groups = Vec::from_iter(groups.map(|group| Arc::clone(&group.row.name)));
         let members = self.members(view, &groups);
-
-        let other_ids = producers.iter().map(|producer| Arc::clone(&producer.client_id));
-        let rates = self.loads().map(OwnClient::client_id).chain(other_ids).map(ChartSubject::Rate);
-        let end_ms = view.timeline.end_ms.max(view.at_ms);
-        let columns = TimeColumns::new(end_ms, view.timeline.window_ms, columns);
-        let mut charts = BTreeMap::new();
-        for subject in rates.chain(groups.into_iter().map(ChartSubject::Lag)) {
+        for subject in groups.into_iter().map(ChartSubject::Lag) {
             let chart = self.charts.chart(&subject, columns);
             charts.insert(subject, chart);
         }
@@ -98,38 +100,74 @@ impl<'a> ActivityReader<'a> {
             outages.entry(Arc::clone(&outage.name.topic)).or_insert(outage.name.partition);
         }
 
-        ClientActivity { producers, omitted_producers, members, charts, outages }
+        let failing = view.health.client_errors.iter().map(|error| &error.key.client);
+        let applications = failing.map(|id| (Arc::clone(id), self.application_of_id(id))).collect();
+        let lost = BTreeMap::new();
+        ClientActivity {
+            producers,
+            omitted_producers,
+            members,
+            charts,
+            outages,
+            applications,
+            lost,
+        }
     }
 
-    fn loads(&self) -> impl Iterator<Item = &OwnClient> {
-        self.clients.own.iter().filter(|client| client.group.is_none())
+    /// The application of the clients with an id, as far as the id decides it.
+    fn application_of_id(&self, id: &Arc<str>) -> Arc<str> {
+        let accounts = self.clients.traffic.accounts().with_client_id(Arc::clone(id));
+        let names =
+            BTreeSet::from_iter(accounts.filter_map(|one| Some(&one.application.as_ref()?.name)));
+        match (names.first(), application_of_client(id)) {
+            (Some(name), _) if names.len() == 1 => Arc::clone(name),
+            (_, Some(application)) => application.name.into(),
+            _ => Arc::clone(id),
+        }
     }
 
-    /// The producers that the brokers have counted, by client id, without the host's loads.
-    fn other_producers(&self) -> BTreeMap<&'a Arc<str>, ProducerTotals<'a>> {
+    /// The producers that the brokers have counted, by application, without the host's loads.
+    fn other_producers(&self) -> BTreeMap<Arc<str>, ProducerTotals<'a>> {
         let mut producers: BTreeMap<_, ProducerTotals<'_>> = BTreeMap::new();
         for (key, client) in self.clients.traffic.clients() {
             for ((topic, direction), stream) in &client.streams {
+                // A load that was stopped must not return as another producer.
+                let load_seen_ms = self.clients.loads_seen_ms.get(&key.client_id);
+                let written_ms = stream.last_transfer_ms().unwrap_or(0);
+                let is_load = load_seen_ms.is_some_and(|ms| written_ms <= ms + IN_FLIGHT_MS);
+
                 if *direction == TopicTrafficDirection::Writes
+                    && !is_load
                     && (!is_observer_client(&key.client_id)
                         || stream.active_seconds() >= COMMAND_SECONDS_MIN)
                     && let Some(topic) = self.image.topics.get(topic)
+                    && let Some((application, chart_name)) = self.names_of(key)
                 {
-                    let totals = producers.entry(&key.client_id).or_default();
+                    let totals = producers.entry(application).or_default();
                     totals.records_per_s += stream.records_per_s();
                     totals.topics.insert(&topic.name);
-                    totals.last_write_ms =
-                        totals.last_write_ms.max(stream.last_transfer_ms().unwrap_or(0));
+                    totals.client_ids.insert(&key.client_id);
+                    totals.chart_names.insert(chart_name);
                 }
             }
         }
-
-        // A load that was stopped must not return as another producer.
-        producers.retain(|id, totals| {
-            let seen_ms = self.clients.loads_seen_ms.get(*id);
-            seen_ms.is_none_or(|seen_ms| totals.last_write_ms > seen_ms + IN_FLIGHT_MS)
-        });
         producers
+    }
+
+    /// The names of a producer's application and of its charts; `None` while only the search for
+    /// its process can name it.
+    fn names_of(&self, client: &ObservedClientKey) -> Option<(Arc<str>, Arc<str>)> {
+        let Some((key, account)) = self.clients.traffic.accounts().of_client(client) else {
+            // An earlier recording has no accounts, and a chart for each client id.
+            return Some((
+                short_client_id(&client.client_id).into(),
+                Arc::clone(&client.client_id),
+            ));
+        };
+        if key.unresolved.is_some() && is_default_client_id(&client.client_id) {
+            return None;
+        }
+        Some((Arc::clone(&account.application.as_ref()?.name), Arc::clone(&account.chart_name)))
     }
 
     /// The members of these groups that are built in or have an error.
@@ -141,5 +179,49 @@ impl<'a> ActivityReader<'a> {
 
         let members = groups.iter().flat_map(|group| self.groups.member_summaries(group));
         members.filter(|member| is_listed(&member.client_id)).collect()
+    }
+}
+
+impl ObservedClients {
+    fn running_loads(&self) -> impl Iterator<Item = &OwnClient> {
+        self.own.iter().filter(|client| client.group.is_none())
+    }
+
+    /// What each load and each other producer of the last minute has written, by the name of its
+    /// charts.
+    pub(crate) fn producer_readings(&self, now_ms: u64) -> Vec<(Arc<str>, ProducerReading)> {
+        let mut readings = Vec::from_iter(self.running_loads().map(|load| {
+            (load.client_id(), ProducerReading { records: self.records_of_load(load), since_ms: 0 })
+        }));
+
+        for (key, account) in self.traffic.accounts().iter() {
+            if key.unresolved.is_none()
+                && now_ms <= account.written_ms + CLIENT_EXPIRY_MS
+                && !self.loads_seen_ms.contains_key(&key.client.client_id)
+            {
+                let records = account.totals.records();
+                let reading = ProducerReading { records, since_ms: account.opened_ms };
+                readings.push((Arc::clone(&account.chart_name), reading));
+            }
+        }
+        readings
+    }
+
+    /// The waits of all producers whose latency is known, by the name of their charts.
+    pub(crate) fn wait_readings(&self) -> Vec<(Arc<str>, WaitReading<'_>)> {
+        let mut readings = BTreeMap::new();
+        for (key, account) in self.traffic.accounts().iter() {
+            if key.unresolved.is_none() && account.timestamp_problem().is_none() {
+                let reading = WaitReading { latency: &account.totals.latency, failed: 0 };
+                readings.insert(Arc::clone(&account.chart_name), reading);
+            }
+        }
+
+        // What a load measures replaces the brokers' bound.
+        for (name, load) in &self.load_accounts {
+            let reading = WaitReading { latency: &load.totals.latency, failed: load.failed };
+            readings.insert(load_client_id(name), reading);
+        }
+        readings.into_iter().collect()
     }
 }

@@ -3,6 +3,7 @@
 //! Not here: how clients become applications (`observer/pipelines`).
 
 mod activity;
+mod applications;
 pub(super) mod coordinator_snapshots;
 pub(super) mod coordinators;
 mod follower_fetch;
@@ -13,12 +14,14 @@ mod reader;
 pub mod shares;
 
 pub(super) use activity::ActivityReader;
+pub(super) use applications::ApplicationReader;
 pub(super) use reader::ClientReader;
 
 use crate::client_errors::ClientErrorLog;
 use crate::meter::RateMeter;
 use crate::pipelines::client_traffic::{CLIENT_EXPIRY_MS, ObservedClientTraffic};
 use kafkarium_view::OwnClient;
+use kafkarium_view::accounts::{LoadAccount, LoadAccounts};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -34,6 +37,7 @@ pub(crate) struct ObservedClients {
     is_without_quotas: bool,
     /// The host's own loads and consumers.
     own: Vec<OwnClient>,
+    load_accounts: LoadAccounts,
     /// The rate of each load, by its name.
     load_rates: BTreeMap<Arc<str>, RateMeter>,
     /// When each load last ran, by its client id. An entry outlives the load's traffic.
@@ -46,19 +50,22 @@ impl ObservedClients {
         traffic: ObservedClientTraffic,
         errors: ClientErrorLog,
         is_without_quotas: bool,
+        load_accounts: LoadAccounts,
     ) -> ObservedClients {
-        ObservedClients { traffic, errors, is_without_quotas, ..ObservedClients::default() }
+        let empty = ObservedClients::default();
+        ObservedClients { traffic, errors, is_without_quotas, load_accounts, ..empty }
     }
 
     /// A copy without the data that only the next report needs.
     pub(crate) fn clone_for_recording(&self) -> ObservedClients {
-        let traffic = self.traffic.clone_for_recording();
-        let restored =
-            ObservedClients::restore(traffic, self.errors.clone(), self.is_without_quotas);
         ObservedClients {
+            traffic: self.traffic.clone_for_recording(),
+            errors: self.errors.clone(),
+            is_without_quotas: self.is_without_quotas,
             own: self.own.clone(),
+            load_accounts: self.load_accounts.clone(),
+            load_rates: BTreeMap::new(),
             loads_seen_ms: self.loads_seen_ms.clone(),
-            ..restored
         }
     }
 
@@ -96,11 +103,26 @@ impl ObservedClients {
         self.own = clients;
     }
 
+    pub(crate) fn load_accounts(&self) -> &LoadAccounts {
+        &self.load_accounts
+    }
+
+    pub(crate) fn set_load_accounts(&mut self, mut accounts: LoadAccounts) {
+        // Recorded states share those that have not changed.
+        for (name, account) in &mut accounts {
+            if let Some(known) = self.load_accounts.get(name).filter(|known| *known == account) {
+                *account = Arc::clone(known);
+            }
+        }
+        self.load_accounts = accounts;
+    }
+
     /// The acknowledged records of a load. With `acks=0` it has none, so the brokers' count
     /// applies.
     fn records_of_load(&self, load: &OwnClient) -> u64 {
+        let counted = self.traffic.accounts().with_client_id(load.client_id());
         match load.acked {
-            0 => self.traffic.written_by(&load.client_id()).records,
+            0 => counted.map(|account| account.totals.sent_without_acks).sum(),
             acked => acked,
         }
     }
@@ -121,7 +143,17 @@ impl ObservedClients {
 
     /// Their approximate size in memory, without the data that they share with others.
     pub(crate) fn unshared_bytes(&self, other: &ObservedClients) -> usize {
-        self.traffic.unshared_bytes(&other.traffic) + self.errors.unshared_bytes(&other.errors)
+        let mut load_bytes = 0;
+        for (name, account) in &self.load_accounts {
+            load_bytes += 2 * size_of::<(Arc<str>, Arc<LoadAccount>)>();
+            if !other.load_accounts.get(name).is_some_and(|known| Arc::ptr_eq(known, account)) {
+                load_bytes += 2 * size_of::<LoadAccount>() + account.totals.latency.heap_bytes();
+            }
+        }
+
+        self.traffic.unshared_bytes(&other.traffic)
+            + self.errors.unshared_bytes(&other.errors)
+            + load_bytes
     }
 }
 

@@ -752,6 +752,15 @@ impl EventRing {
         self.ring.iter().rev().find(|entry| entry.kind == kind && entry.text.contains(name))
     }
 
+    /// The newest entry up to a time whose kind is wanted.
+    pub(crate) fn newest_until(
+        &self,
+        at_ms: u64,
+        is_wanted: fn(TimelineEventKind) -> bool,
+    ) -> Option<&ClusterEvent> {
+        self.ring.iter().rev().find(|entry| entry.at_ms <= at_ms && is_wanted(entry.kind))
+    }
+
     /// The entries of a kind since a time, oldest first.
     pub(crate) fn of_kind_since(
         &self,

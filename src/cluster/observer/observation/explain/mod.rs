@@ -8,6 +8,7 @@
 //! explanation (`view/assessment`).
 
 mod brokers;
+mod client_effects;
 mod diagnosis;
 mod events;
 mod faults;
@@ -26,8 +27,8 @@ use crate::observation::active_faults::ObservedFaults;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::QuorumReader;
 use crate::observation::brokers::controller::ObservedController;
-use crate::observation::clients::ClientReader;
 use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
+use crate::observation::clients::{ApplicationReader, ClientReader};
 use crate::observation::diagnosis::Diagnoser;
 use crate::observation::event_ring::EventRing;
 use crate::observation::groups::ObservedGroups;
@@ -113,6 +114,7 @@ pub(crate) struct Explainer<'a> {
     rules: &'a RuleChecks,
     quorum: QuorumReader<'a>,
     clients: ClientReader<'a>,
+    applications: ApplicationReader<'a>,
     diagnoser: Diagnoser<'a>,
     health: HealthReader<'a>,
 }
@@ -143,6 +145,7 @@ impl<'a> Explainer<'a> {
             rules: &observer.rules,
             quorum: QuorumReader::new(observer),
             clients: ClientReader::new(observer),
+            applications: ApplicationReader::new(observer),
             diagnoser: Diagnoser::new(observer),
             health: HealthReader::new(observer),
         }
@@ -154,6 +157,7 @@ impl<'a> Explainer<'a> {
         explanation.steps.extend(self.finding_steps(about));
         explanation.steps.extend(self.kafka_difference_step(about));
         explanation.steps.extend(self.dedicated_controllers_step());
+        explanation.steps.extend(self.client_effect_steps(about, &explanation));
         explanation.about = about.clone();
         Some(explanation)
     }

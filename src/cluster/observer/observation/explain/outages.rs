@@ -1,12 +1,13 @@
-//! Adds to an explanation for how long a fault has stopped the writes with `acks=all`.
+//! Adds to an explanation for how long a fault has stopped the writes with `acks=all`, and why.
 
 use super::super::event_ring::ClusterEvent;
-use super::super::outages::{REPORTED_FROM_MS, WriteOutage};
+use super::super::outages::{OutageReason, REPORTED_FROM_MS, WriteOutage};
 use super::super::partition::ObservedPartition;
 use super::{Explainer, RECENT_MS};
-use kafkarium_base::format::format_duration_compact;
+use kafkarium_base::format::{capitalize, format_duration_compact};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_view::{CausalExplanation, CausalExplanationStep, TimelineEventKind};
+use std::collections::BTreeMap;
 
 /// The most outages that are over in one explanation.
 const OUTAGES_MAX: usize = 3;
@@ -17,7 +18,8 @@ impl Explainer<'_> {
         let is_effect = |causes: &[CausalEventId]| causes.iter().any(|one| faults.contains(one));
 
         let ended = self.events.outages().into_iter().filter(|entry| is_effect(&entry.faults));
-        let mut steps = Vec::from_iter(ended.take(OUTAGES_MAX).map(|one| self.event_step(one)));
+        let mut steps =
+            Vec::from_iter(ended.take(OUTAGES_MAX).map(|one| self.past_outage_step(one)));
         steps.reverse();
 
         let ongoing = self.outages.ongoing().values().filter(|one| is_effect(&one.faults));
@@ -69,6 +71,14 @@ impl Explainer<'_> {
         explanation
     }
 
+    fn past_outage_step(&self, entry: &ClusterEvent) -> CausalExplanationStep {
+        let mut step = self.event_step(entry);
+        if let Some(line) = self.outages.past().iter().find(|line| line.entry == entry.id) {
+            step.text += &describe_reasons(line.partitions.values().copied(), Tense::Past);
+        }
+        step
+    }
+
     fn ongoing_outage_step(&self, outages: &[&WriteOutage]) -> Option<CausalExplanationStep> {
         let longest = outages.iter().min_by_key(|outage| outage.since_ms)?;
         let duration_ms = self.time.at_ms.saturating_sub(longest.since_ms);
@@ -83,6 +93,54 @@ impl Explainer<'_> {
                 "{count} partitions have accepted no writes with acks=all for up to {duration}."
             ),
         };
-        Some(self.present_step(TimelineEventKind::WritesUnavailable, text))
+        let reasons = describe_reasons(outages.iter().map(|outage| outage.reason), Tense::Present);
+        Some(self.present_step(TimelineEventKind::WritesUnavailable, text + &reasons))
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Tense {
+    Past,
+    Present,
+}
+
+/// A sentence after a space, from the reason of each partition: ` 5 had no leader, and 9 waited for
+/// broker 2, which was still in their ISR.` Empty if no reason is known.
+fn describe_reasons(
+    reasons: impl ExactSizeIterator<Item = Option<OutageReason>>,
+    tense: Tense,
+) -> String {
+    let total = reasons.len();
+    let mut counts: BTreeMap<OutageReason, usize> = BTreeMap::new();
+    reasons.flatten().for_each(|reason| *counts.entry(reason).or_default() += 1);
+
+    let clause = |(reason, count): (OutageReason, usize)| {
+        let subject = match count {
+            1 if total == 1 => "it".to_owned(),
+            _ if count == total => "they".to_owned(),
+            _ => count.to_string(),
+        };
+        let (have, wait, is) = match (tense, count) {
+            (Tense::Past, _) => ("had", "waited", "was"),
+            (Tense::Present, 1) => ("has", "waits", "is"),
+            (Tense::Present, _) => ("have", "wait", "is"),
+        };
+        let their = if count == 1 { "its" } else { "their" };
+
+        match reason {
+            OutageReason::NoLeader => format!("{subject} {have} no leader"),
+            OutageReason::BelowMinIsr => {
+                format!("{subject} {have} fewer in-sync replicas than min.insync.replicas")
+            }
+            OutageReason::AwaitsFollower(broker) => {
+                format!("{subject} {wait} for broker {broker}, which {is} still in {their} ISR")
+            }
+        }
+    };
+
+    match Vec::from_iter(counts.into_iter().map(clause)).as_slice() {
+        [] => String::new(),
+        [only] => format!(" {}.", capitalize(only)),
+        [others @ .., last] => format!(" {}, and {last}.", others.join(", ")),
     }
 }

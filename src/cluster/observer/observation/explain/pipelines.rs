@@ -19,8 +19,30 @@ fn format_number(value: u64) -> String {
 
 impl Explainer<'_> {
     pub(crate) fn explain_application(&self, name: &str) -> Option<CausalExplanation> {
+        let writes = self.producer_steps(name);
+        let Some(mut explanation) = self.explain_throughput(name, !writes.is_empty()) else {
+            let question = format!("What has become of the writes of {name}?");
+            let mut explanation = explanation_of(question, writes);
+            if explanation.steps.is_empty() {
+                return None;
+            }
+            // A producer also waits for slow disks and links.
+            self.insert_diagnoses(&mut explanation, |_| true);
+            return Some(explanation);
+        };
+        explanation.steps.extend(writes);
+        Some(explanation)
+    }
+
+    /// Why an application lags or is throttled, or that it keeps up. `None` if it has no traffic,
+    /// or if it `has_account` and only writes, without a throttle.
+    fn explain_throughput(&self, name: &str, has_account: bool) -> Option<CausalExplanation> {
         let pipelines = self.clients.pipeline_graph(0);
         let application = pipelines.application(name)?;
+        if has_account && application.reads.is_empty() && application.throttle_ms == 0 {
+            return None;
+        }
+
         let lag_steps: Vec<_> =
             application.groups.iter().flat_map(|group| self.lag_steps(group)).collect();
         if !lag_steps.is_empty() {

@@ -11,7 +11,7 @@ mod outages;
 pub(super) mod partitions;
 mod snapshots;
 
-use super::clients::{ActivityReader, ClientReader};
+use super::clients::ClientReader;
 use super::{HostDelays, HostEventDescription, NetworkLinkReport, Observer};
 use crate::client_counters::ConnectionTrafficReport;
 use crate::client_errors::{ClientErrorLog, SERIES_GAP_MS};
@@ -21,6 +21,7 @@ use crate::subscriptions::GroupSubscriptions;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_faults::{ActiveFault, FaultCategory, FaultId};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_view::accounts::LoadAccounts;
 use kafkarium_view::ledger::LedgerReport;
 use kafkarium_view::{ClusterTime, ViewTimeMode};
 use std::mem::discriminant;
@@ -167,10 +168,17 @@ impl Observer {
         connections: &[ConnectionTrafficReport],
         process_of: impl Fn(ConnectionId) -> Option<LocalProcess>,
     ) {
+        let has_fault = !self.faults.active().is_empty() || !self.outages.ongoing().is_empty();
         let groups = self.coordinators.groups();
         let traffic = self.clients.traffic_mut();
         traffic.forget_deleted_groups(groups.len(), |group| groups.contains(group));
-        traffic.apply_counts(connections, process_of, &self.timeline.time());
+        traffic.apply_counts(connections, process_of, &self.timeline.time(), has_fault);
+        traffic.name_producers(self.metadata.image(), || groups.pipeline_groups_without_lag());
+    }
+
+    /// Some counts of clients are missing, so the accounts of producers are lower bounds.
+    pub fn record_missed_client_counts(&mut self) {
+        self.clients.traffic_mut().record_missed_reports();
     }
 
     /// Applies the result of the search for the process of a report that is counted already.
@@ -230,7 +238,12 @@ impl Observer {
         self.clients.set_own(clients, self.timeline.now_ms());
     }
 
-    /// Adds the present rates and lags to their charts, if that is due. Called after each round of
+    /// Sets what the loads have measured, also those that have ended.
+    pub fn set_load_accounts(&mut self, accounts: LoadAccounts) {
+        self.clients.set_load_accounts(accounts);
+    }
+
+    /// Adds the present rates, waits and lags to their charts, if that is due. Called after each round of
     /// snapshots.
     pub fn sample_charts(&mut self) {
         let now_ms = self.timeline.now_ms();
@@ -238,12 +251,13 @@ impl Observer {
             return;
         }
 
-        let producers = ActivityReader::new(self).producer_readings();
+        let producers = self.clients.producer_readings(now_ms);
         let lags = self.coordinators.groups().current_lags(
             now_ms,
             self.host.is_attached(),
             &ClientReader::new(self).group_lookups(),
         );
+        self.timeline.charts_mut().sample_waits(now_ms, self.clients.wait_readings());
         self.timeline.charts_mut().sample(now_ms, producers, lags);
     }
 

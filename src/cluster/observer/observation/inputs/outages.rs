@@ -4,7 +4,7 @@
 //! Invariant: an attached cluster has no outages, because its polls do not show their times.
 
 use super::super::Observer;
-use super::super::outages::WriteOutage;
+use super::super::outages::{OutageReason, WriteOutage};
 use super::super::partition::{ObservedPartition, liveness_of};
 use super::super::partitions::write_obstacle::{WriteObstacle, is_down};
 use kafkarium_engine::observe::{CausalEventId, ReplicaRole, ReplicaStateReport};
@@ -79,6 +79,7 @@ impl Observer {
                     since_ms,
                     cause: newest_fault.map(|fault| fault.event),
                     faults: Vec::new(),
+                    reason: None,
                     cut_at: None,
                     is_by_metadata: true,
                 }
@@ -86,6 +87,7 @@ impl Observer {
         };
 
         outage.add_faults(&Vec::from_iter(faults.iter().map(|fault| fault.event)));
+        outage.reason = self.outage_reason(partition, obstacle).or(outage.reason);
         if matches!(obstacle, WriteObstacle::Cut(..))
             && partition.counted.severity == PartitionSeverity::Stalled
         {
@@ -94,6 +96,29 @@ impl Observer {
         outage.is_by_metadata &=
             matches!(obstacle, WriteObstacle::Metadata | WriteObstacle::Handover);
         self.outages.set(id, outage);
+    }
+
+    /// The reason behind an obstacle; `None` if it only delays the end of an outage, or has no
+    /// simple one.
+    fn outage_reason(
+        &self,
+        partition: &ObservedPartition,
+        obstacle: WriteObstacle,
+    ) -> Option<OutageReason> {
+        let is_down = |id: &BrokerId| is_down(liveness_of(self.brokers.liveness(), *id));
+        let leader = partition.state.leader;
+
+        match obstacle {
+            WriteObstacle::Handover | WriteObstacle::BrokerStarting => None,
+            _ if leader.as_ref().is_none_or(is_down) => Some(OutageReason::NoLeader),
+            _ if partition.is_below_min_isr() => Some(OutageReason::BelowMinIsr),
+            WriteObstacle::Cut(one, other) => {
+                (Some(one) == leader).then_some(OutageReason::AwaitsFollower(other))
+            }
+            WriteObstacle::BrokerDown | WriteObstacle::Metadata => {
+                partition.state.isr.iter().copied().find(is_down).map(OutageReason::AwaitsFollower)
+            }
+        }
     }
 
     /// Ends an outage whose former leader still commits records, because it and its followers

@@ -20,7 +20,7 @@ use super::super::host_info::HostInfo;
 use super::super::ledger::ObservedLedger;
 use super::super::losses::{Loss, ObservedLosses};
 use super::super::metadata::ObservedMetadata;
-use super::super::outages::{ObservedOutages, OngoingOutages};
+use super::super::outages::{ObservedOutages, OngoingOutages, PastOutages};
 use super::super::partition::LivenessByBroker;
 use super::super::partitions::ObservedPartitions;
 use super::super::partitions::elections::{ObservedElections, ObservedUncleanElection};
@@ -38,6 +38,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_faults::{ActiveFault, Link};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::accounts::LoadAccounts;
 use kafkarium_view::ledger::LedgerReport;
 use kafkarium_view::{ClusterTime, ObservedInvariantViolation, WallClockHistory};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -80,6 +81,8 @@ struct StoredState<'a> {
     newest_loss: Option<Arc<Loss>>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty", with = "crate::once")]
     outages: OngoingOutages,
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "crate::once")]
+    past_outages: PastOutages,
     notice: Option<Cow<'a, str>>,
     #[serde(rename = "http")]
     http_url: Option<Cow<'a, str>>,
@@ -93,6 +96,8 @@ struct StoredState<'a> {
     client_traffic: Cow<'a, ObservedClientTraffic>,
     #[serde(default)]
     client_errors: Cow<'a, ClientErrorLog>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty", with = "crate::once::values")]
+    load_accounts: LoadAccounts,
     quorum: Cow<'a, ObservedQuorumHistory>,
     #[serde(rename = "xray")]
     log_details: Cow<'a, PartitionDetailTracker>,
@@ -160,6 +165,7 @@ impl<'a> StoredState<'a> {
             audit: ledger.audit().map(Cow::Borrowed),
             newest_loss: losses.to_stored(),
             outages: Arc::clone(outages.ongoing()),
+            past_outages: Arc::clone(outages.past()),
             notice: host.notice().map(Cow::Borrowed),
             http_url: host.http_url().map(Cow::Borrowed),
             unknown_since_ms: rules.unknown_since_ms(),
@@ -170,6 +176,7 @@ impl<'a> StoredState<'a> {
             groups: Cow::Borrowed(coordinators.groups()),
             client_traffic: Cow::Borrowed(clients.traffic()),
             client_errors: Cow::Borrowed(clients.errors()),
+            load_accounts: clients.load_accounts().clone(),
             quorum: Cow::Borrowed(controller.history()),
             log_details: Cow::Borrowed(log_details),
             disk_losses: Cow::Borrowed(brokers.disk_losses()),
@@ -229,6 +236,7 @@ impl<'a> StoredState<'a> {
                 self.client_traffic.into_owned(),
                 self.client_errors.into_owned(),
                 self.is_without_quotas,
+                self.load_accounts,
             ),
             faults: ObservedFaults::restore(self.faults.into_owned(), self.links.into_owned()),
             ledger: ObservedLedger::restore(
@@ -236,7 +244,7 @@ impl<'a> StoredState<'a> {
                 self.audit.map(Cow::into_owned),
             ),
             losses: ObservedLosses::restore(self.newest_loss),
-            outages: ObservedOutages::restore(self.outages),
+            outages: ObservedOutages::restore(self.outages, self.past_outages),
             rules: RuleChecks::restore(self.broken, self.unknown_since_ms),
             planner: SnapshotPlanner::default(),
             changes: ChangeTracker::restore(

@@ -23,6 +23,8 @@ fn traffic(topic: TopicId, group: &str) -> ConnectionTrafficReport {
         measured: None,
         first_fetches: Vec::new(),
         read_replicas: Vec::new(),
+        writes: None,
+        awaits_process: false,
     }
 }
 

@@ -113,7 +113,8 @@ fn the_past_and_a_file_have_the_charts_of_the_present() {
     };
     let expected = [100_000, 20_000, 20_000, 20_000].map(Some);
     assert_eq!(
-        recorded.view_at(now_ms - 12_000, request).client_activity.charts[&subject],
+        recorded.view_at(now_ms - 12_000, request).client_activity.charts
+            [&ChartSubject::Rate(load.name)],
         expected
     );
 

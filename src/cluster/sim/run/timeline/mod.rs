@@ -35,8 +35,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope};
 use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use kafkarium_view::{
-    BrokerState, NetworkMessageRow, NetworkMessagesRequest, PipelineBottleneck, ViewRequest,
-    ViewTimeMode,
+    BrokerState, NetworkMessageRow, NetworkMessagesRequest, ViewRequest, ViewTimeMode,
 };
 use std::any::Any;
 use std::fmt;
@@ -236,14 +235,6 @@ impl SimTimeline {
         let mut feed = self.observer.clone()?;
         feed.refresh_for_view(&self.run.world, ViewTimeMode::default());
         Some(feed.observer.diagnosis_report())
-    }
-
-    /// The slowest application, with a `group` even if that has no members. Only an observer knows
-    /// whose lag grows.
-    pub(crate) fn observed_bottleneck(&self, group: Option<&str>) -> Option<PipelineBottleneck> {
-        let mut feed = self.observer.clone()?;
-        feed.refresh_for_view(&self.run.world, ViewTimeMode::default());
-        feed.observer.pipeline_graph_with(group).bottleneck
     }
 
     /// The observer with its last view.

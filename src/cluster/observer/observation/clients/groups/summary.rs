@@ -7,6 +7,7 @@
 use super::{
     COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS, SAMPLES,
 };
+use crate::pipelines::PipelineConsumerGroup;
 use kafkarium_view::{
     FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupSort, GroupState, GroupSummaries, GroupSummary,
     GroupSummaryOrder, GroupSummarySort, GroupsViewParameters, Measured, MemberSummary,
@@ -110,6 +111,11 @@ impl ObservedGroups {
             }
         }
         lags
+    }
+
+    /// All groups with their members and topics.
+    pub(crate) fn pipeline_groups_without_lag(&self) -> Vec<PipelineConsumerGroup> {
+        self.known.values().map(|one| PipelineConsumerGroup::without_lag(&one.snapshot)).collect()
     }
 
     /// The members of a group.

@@ -12,6 +12,7 @@ use crate::world::{PredicateWatch, SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
 use kafkarium_base::groups::NamedMember;
 use kafkarium_base::time::Instant;
+use kafkarium_cluster::execute::pipelines::PipelinesReport;
 use kafkarium_cluster::execute::{
     AwaitedMetadata, BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode,
     ClusterCommandHost, CommandError, HostClients, HostFaults, HostIdentity, HostKind,
@@ -183,11 +184,17 @@ impl HostQueries for SimTimeline {
         self.diagnosis_report().ok_or(CommandError::NoObserver)
     }
 
-    fn pipeline_graph(&mut self, group: Option<&str>) -> PipelineGraph {
-        let graph = build_pipeline_graph(self.world(), group);
-        let bottleneck = self.observed_bottleneck(group);
+    fn pipelines_report(&mut self, name: Option<&str>) -> PipelinesReport {
+        let graph = build_pipeline_graph(self.world(), name);
+
+        // Only an observer knows whose lag grows, and reads the accounts.
+        let Some(mut feed) = self.observer.clone() else {
+            return PipelinesReport { graph, ..PipelinesReport::default() };
+        };
+        feed.refresh_for_view(self.world(), ViewTimeMode::default());
+        let bottleneck = feed.observer.pipeline_graph_with(name).bottleneck;
         let bottleneck = bottleneck.filter(|one| graph.application(&one.application).is_some());
-        PipelineGraph { bottleneck, ..graph }
+        PipelinesReport::new(PipelineGraph { bottleneck, ..graph }, name, &feed.observer)
     }
 
     fn partition_detail(

@@ -6,6 +6,8 @@
 //! Not here: the meaning and the reply of a command (`cluster/common/execute`), and the speed of
 //! time, which the host controls that shows the cluster (`interactive`).
 
+#[cfg(test)]
+mod account_tests;
 mod clients;
 #[cfg(test)]
 mod failover_tests;

@@ -1,11 +1,10 @@
 //! Counts what a broker's clients write and read, where the broker responds to them.
 //!
 //! Invariants: a request costs an addition or a lookup for each partition. A report costs only
-//! what has changed since the last one. Memory is bounded by the open connections, the topics that
-//! exist, and `CLOSED_MAX` connections that closed before a report, even if no report is ever
-//! taken.
+//! what has changed since the last one. Memory is bounded by the open connections and the topics that
+//! exist, even if no report is ever taken.
 //!
-//! Not here: the clients and their applications (`observation/clients`, `pipelines`).
+//! Not here: the clients and their applications (`accounts`, `pipelines`).
 
 use crate::client_errors::{ResponseError, response_errors};
 pub use crate::client_identity::ConnectionIdentity;
@@ -14,6 +13,7 @@ use kafka_protocol::messages::{
     ShareFetchResponse,
 };
 use kafkarium_base::time::Instant;
+use kafkarium_command::Acks;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::{RequestKey, RequestToken};
 use kafkarium_engine::telemetry::client_software;
@@ -24,13 +24,14 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyTopic};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
+use kafkarium_view::accounts::{ErrorTotal, WriteTotals};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// The maximum number of closed connections that are kept for the next report; the oldest are
-/// dropped.
-const CLOSED_MAX: usize = 1_024;
+/// A timestamp that is further ahead of the host's clock is in the future, in milliseconds. The
+/// clocks of other machines differ a little.
+const CLOCK_SKEW_MAX_MS: i64 = 1_000;
 /// How often a consumer that receives no records is reported again, in milliseconds.
 const IDLE_REPORT_MS: u64 = 15_000;
 
@@ -86,6 +87,37 @@ pub struct FirstFetch {
     pub at: Instant,
 }
 
+/// What a connection adds to the account of its producer.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ConnectionWrites {
+    /// The latency of a batch is the time from its first timestamp to its acknowledgement.
+    pub totals: WriteTotals,
+    /// The partitions that it has sent its first batch to.
+    pub new_partitions: Vec<PartitionId>,
+    pub has_future_timestamps: bool,
+}
+
+/// The circumstances of a response.
+#[derive(Clone, Copy)]
+pub struct ResponseContext<'a> {
+    pub broker: BrokerId,
+    pub image: &'a MetadataImage,
+    pub now: Instant,
+    /// The host's wall clock without any skew, in milliseconds since 1970 UTC.
+    pub wall_ms: i64,
+    /// The partitions whose batch was acknowledged before, in a response that the client missed.
+    pub repeated: &'a [PartitionId],
+}
+
+/// What a host has to do after a response.
+#[derive(Debug, Default)]
+pub struct CountedResponse {
+    /// The errors in it.
+    pub errors: Vec<ResponseError>,
+    /// It is the first of its connection that concerns a producer's account.
+    pub is_first_write: bool,
+}
+
 /// The changes of a connection since the last report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConnectionTrafficReport {
@@ -104,16 +136,60 @@ pub struct ConnectionTrafficReport {
     pub read_replicas: Vec<ReadReplicaChange>,
     /// Partitions that it has begun to fetch.
     pub first_fetches: Vec<FirstFetch>,
+    pub writes: Option<Box<ConnectionWrites>>,
+    /// The host has yet to search for the connection's process.
+    pub awaits_process: bool,
+}
+
+impl ConnectionTrafficReport {
+    /// A report in which nothing has happened.
+    pub fn new(
+        connection: ConnectionId,
+        identity: Arc<ConnectionIdentity>,
+    ) -> ConnectionTrafficReport {
+        ConnectionTrafficReport {
+            connection,
+            identity,
+            flows: BTreeMap::new(),
+            pause_ms: 0,
+            throttle_ms: 0,
+            measured: None,
+            read_replicas: Vec::new(),
+            first_fetches: Vec::new(),
+            writes: None,
+            awaits_process: false,
+        }
+    }
 }
 
 /// A batch that was sent and has no response yet.
 #[derive(Debug, Clone)]
 struct ObservedUnackedBatch {
     token: RequestToken,
-    topic: TopicId,
+    partition: PartitionId,
     records: i32,
     bytes: usize,
     timestamp_ms: i64,
+    acks: Acks,
+}
+
+impl ConnectionWrites {
+    /// Counts a batch that was written. `is_repeated`: it was counted before, but its producer has
+    /// waited until now.
+    fn add_batch(&mut self, batch: &ObservedUnackedBatch, is_repeated: bool, wall_ms: i64) {
+        let records = u64::try_from(batch.records).unwrap_or(0);
+        if batch.acks == Acks::None {
+            self.totals.sent_without_acks += records;
+            return;
+        }
+
+        if !is_repeated {
+            self.totals.acked += records;
+        }
+        let age_ms = wall_ms.saturating_sub(batch.timestamp_ms);
+        self.has_future_timestamps |= age_ms < -CLOCK_SKEW_MAX_MS;
+        self.totals.latency.add(u64::try_from(age_ms).unwrap_or(0), records, wall_ms);
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -122,6 +198,14 @@ struct ConnectionTrafficCounters {
     /// In the order of their requests, and within a request in the order of its partitions.
     pending: VecDeque<ObservedUnackedBatch>,
     flows: BTreeMap<(TopicId, TopicTrafficDirection), ConnectionTopicTraffic>,
+    /// What is not reported yet of its writes.
+    writes: Option<Box<ConnectionWrites>>,
+    /// The partitions that it has sent batches to.
+    written_partitions: BTreeSet<PartitionId>,
+    /// With more of them than this, deleted ones are dropped.
+    prune_above: usize,
+    /// A response has concerned its producer's account.
+    has_account: bool,
     /// The topics that it fetches.
     reads: BTreeSet<TopicId>,
     /// When it received records, until its next fetch.
@@ -138,7 +222,6 @@ struct ConnectionTrafficCounters {
     /// Changes of these that were not reported yet.
     first_fetches: BTreeMap<PartitionId, FirstFetch>,
     reported_at: Instant,
-    is_changed: bool,
 }
 
 /// Counts the records that each connection of a broker writes and reads.
@@ -146,8 +229,7 @@ struct ConnectionTrafficCounters {
 pub struct ClientTrafficCounters {
     connections: BTreeMap<ConnectionId, ConnectionTrafficCounters>,
     /// The connections with something to report.
-    changed: Vec<ConnectionId>,
-    closed: VecDeque<ConnectionTrafficReport>,
+    changed: BTreeSet<ConnectionId>,
 }
 
 impl ClientTrafficCounters {
@@ -187,79 +269,73 @@ impl ClientTrafficCounters {
 
         counters.forget_deleted_topics(image);
         if has_changed {
-            self.mark_changed(connection);
+            self.changed.insert(connection);
         }
     }
 
-    /// Handles a response; `None`: the client wants none.
+    /// Handles a response that is sent; `None`: the client wants none.
     pub fn on_response(
         &mut self,
         RequestKey { connection, token }: RequestKey,
         response: Option<&Response>,
-        image: &MetadataImage,
-        now: Instant,
-    ) {
-        let Some(counters) = self.connections.get_mut(&connection) else { return };
+        cx: ResponseContext<'_>,
+    ) -> CountedResponse {
+        let Some(counters) = self.connections.get_mut(&connection) else {
+            return CountedResponse::default();
+        };
         let throttle_ms = response.map_or(0, Response::throttled_ms);
         counters.throttle_ms = counters.throttle_ms.max(throttle_ms);
 
         let has_transferred = match response {
-            None => counters.on_produce_response(token, None, now),
-            Some(Response::Produce(body)) => counters.on_produce_response(token, Some(body), now),
-            Some(Response::Fetch(body)) => counters.on_fetch_response(body, image, now),
-            Some(Response::ShareFetch(body)) => counters.on_share_fetch_response(body, now),
+            None => counters.on_produce_response(token, None, cx),
+            Some(Response::Produce(body)) => counters.on_produce_response(token, Some(body), cx),
+            Some(Response::Fetch(body)) => counters.on_fetch_response(body, cx.image, cx.now),
+            Some(Response::ShareFetch(body)) => counters.on_share_fetch_response(body, cx.now),
             Some(_) => false,
         };
-        if has_transferred || throttle_ms > 0 {
-            self.mark_changed(connection);
+
+        let mut errors = Vec::new();
+        if let Some(response) = response {
+            errors = response_errors(&counters.identity, cx.broker, response, cx.image);
+            if counters.is_for_producer(response) {
+                counters.add_errors(&errors, cx.wall_ms);
+            }
         }
+
+        let has_writes = counters.writes.is_some();
+        let is_first_write = has_writes && !std::mem::replace(&mut counters.has_account, true);
+        if has_transferred || has_writes || throttle_ms > 0 {
+            self.changed.insert(connection);
+        }
+        CountedResponse { errors, is_first_write }
     }
 
-    /// The errors in a broker's response on a connection.
-    pub fn errors_in(
-        &self,
+    /// Handles the end of a connection. Returns its last changes, which the host has to keep.
+    #[must_use]
+    pub fn on_connection_closed(
+        &mut self,
         connection: ConnectionId,
-        broker: BrokerId,
-        response: Option<&Response>,
-        image: &MetadataImage,
-    ) -> Vec<ResponseError> {
-        let found = self.connections.get(&connection).zip(response);
-        found.map_or_else(Vec::new, |(counters, response)| {
-            response_errors(&counters.identity, broker, response, image)
-        })
-    }
-
-    /// Handles the end of a connection.
-    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
-        let Some(mut counters) = self.connections.remove(&connection) else { return };
-        if counters.is_changed {
-            // Without an observer no report empties the list.
-            self.changed.retain(|changed| *changed != connection);
-            if self.closed.len() >= CLOSED_MAX {
-                self.closed.pop_front();
-            }
-            self.closed.push_back(counters.take_report(connection, Instant::ZERO));
-        }
-    }
-
-    /// The changes since the last call.
-    pub fn take_reports(&mut self, now: Instant) -> Vec<ConnectionTrafficReport> {
-        let mut report: Vec<ConnectionTrafficReport> = std::mem::take(&mut self.closed).into();
-        for connection in std::mem::take(&mut self.changed) {
-            if let Some(counters) = self.connections.get_mut(&connection) {
-                report.push(counters.take_report(connection, now));
-            }
-        }
+    ) -> Option<ConnectionTrafficReport> {
+        let report = self.take_report(connection, Instant::ZERO);
+        self.connections.remove(&connection);
         report
     }
 
-    fn mark_changed(&mut self, connection: ConnectionId) {
-        if let Some(counters) =
-            self.connections.get_mut(&connection).filter(|counters| !counters.is_changed)
-        {
-            counters.is_changed = true;
-            self.changed.push(connection);
-        }
+    /// The changes of one connection since its last report, if there are any.
+    pub fn take_report(
+        &mut self,
+        connection: ConnectionId,
+        now: Instant,
+    ) -> Option<ConnectionTrafficReport> {
+        self.changed.take(&connection)?;
+        Some(self.connections.get_mut(&connection)?.take_report(connection, now))
+    }
+
+    /// The changes of all open connections since their last reports.
+    pub fn take_reports(&mut self, now: Instant) -> Vec<ConnectionTrafficReport> {
+        let changed = std::mem::take(&mut self.changed);
+        let take = |id| Some(self.connections.get_mut(&id)?.take_report(id, now));
+        changed.into_iter().filter_map(take).collect()
     }
 }
 
@@ -281,7 +357,6 @@ impl ConnectionTrafficCounters {
     /// Reports what has changed, and starts counting from zero. The identity, the topics and the
     /// followers stay known.
     fn take_report(&mut self, connection: ConnectionId, now: Instant) -> ConnectionTrafficReport {
-        self.is_changed = false;
         self.reported_at = now;
 
         ConnectionTrafficReport {
@@ -293,6 +368,29 @@ impl ConnectionTrafficCounters {
             measured: self.measured.take(),
             read_replicas: std::mem::take(&mut self.read_replicas),
             first_fetches: std::mem::take(&mut self.first_fetches).into_values().collect(),
+            writes: self.writes.take(),
+            awaits_process: false,
+        }
+    }
+
+    /// Whether a response goes to a producer, and not to a consumer with the same client id.
+    fn is_for_producer(&self, response: &Response) -> bool {
+        match response {
+            Response::Produce(_)
+            | Response::InitProducerId(_)
+            | Response::AddPartitionsToTxn(_)
+            | Response::AddOffsetsToTxn(_)
+            | Response::TxnOffsetCommit(_)
+            | Response::EndTxn(_) => true,
+            Response::Metadata(_) => self.has_account,
+            _ => false,
+        }
+    }
+
+    fn add_errors(&mut self, errors: &[ResponseError], wall_ms: i64) {
+        for code in errors.iter().filter_map(ResponseError::code) {
+            let error = ErrorTotal { count: 1, last_wall_ms: wall_ms };
+            self.writes.get_or_insert_default().totals.add_errors(code, error);
         }
     }
 
@@ -307,6 +405,15 @@ impl ConnectionTrafficCounters {
             self.start_offsets.retain(|partition, _| exists(&partition.topic));
             self.first_fetches.retain(|partition, _| exists(&partition.topic));
             self.read_replicas.retain(|change| exists(&change.partition.topic));
+        }
+
+        if self.written_partitions.len() > self.prune_above {
+            let exists = |id: &PartitionId| image.partition(*id).is_some();
+            self.written_partitions.retain(exists);
+            self.prune_above = 2 * self.written_partitions.len();
+            if let Some(writes) = &mut self.writes {
+                writes.new_partitions.retain(exists);
+            }
         }
     }
 
@@ -417,32 +524,53 @@ impl ConnectionTrafficCounters {
     }
 
     /// Remembers the batches of a request until its response shows which were written. Returns
-    /// whether the identity has changed.
+    /// whether there is something new to report.
     fn on_produce(
         &mut self,
         token: RequestToken,
         produce: &ProduceRequest,
         image: &MetadataImage,
     ) -> bool {
+        let acks = match produce.acks {
+            0 => Acks::None,
+            1 => Acks::Leader,
+            _ => Acks::All,
+        };
+        let writes = self.writes.get_or_insert_default();
+        writes.totals.acks.insert(acks);
+
+        let mut has_new_partition = false;
         for topic in &produce.topic_data {
-            let id = resolve_topic_id(image, &topic.name, TopicId(topic.topic_id))
+            let topic_id = resolve_topic_id(image, &topic.name, TopicId(topic.topic_id))
                 .unwrap_or(TopicId::NONE);
-            self.pending.extend(topic.partition_data.iter().map(|partition| {
-                let records = partition.records.as_ref();
+            for data in &topic.partition_data {
+                let partition = PartitionId::new(topic_id, data.index);
+                if self.written_partitions.insert(partition) && !topic_id.is_none() {
+                    writes.new_partitions.push(partition);
+                    has_new_partition = true;
+                }
+
+                let records = data.records.as_ref();
                 let header = records
                     .and_then(|records| records.first_chunk::<HEADER_SIZE>())
                     .map(BatchHeader::parse);
-                ObservedUnackedBatch {
+                if let Some(header) = &header {
+                    writes.totals.is_idempotent |= header.has_producer_id();
+                    writes.totals.is_transactional |= header.is_transactional();
+                }
+                self.pending.push_back(ObservedUnackedBatch {
                     token,
-                    topic: id,
+                    partition,
                     records: header.map_or(0, |header| header.record_count),
                     bytes: records.map_or(0, |records| records.len()),
                     timestamp_ms: header.map_or(0, |header| header.base_timestamp),
-                }
-            }));
+                    acks,
+                });
+            }
         }
 
-        produce.transactional_id.as_ref().is_some_and(|id| self.set_transactional_id(id))
+        let id = produce.transactional_id.as_ref();
+        id.is_some_and(|id| self.set_transactional_id(id)) || has_new_partition
     }
 
     /// Counts the batches of a request that were written. Without a response all count.
@@ -450,7 +578,7 @@ impl ConnectionTrafficCounters {
         &mut self,
         token: RequestToken,
         response: Option<&ProduceResponse>,
-        now: Instant,
+        cx: ResponseContext<'_>,
     ) -> bool {
         // Tokens rise with the requests, so the batches of one request are adjacent.
         let from = self.pending.partition_point(|batch| batch.token < token);
@@ -464,12 +592,13 @@ impl ConnectionTrafficCounters {
         let mut codes = response.map(|partition| partition.error_code);
         let mut has_written = false;
         for batch in self.pending.drain(from..to) {
-            if codes.next().is_none_or(|code| code == ErrorCode::None.code())
-                && !batch.topic.is_none()
-            {
-                let flow =
-                    self.flows.entry((batch.topic, TopicTrafficDirection::Writes)).or_default();
-                flow.add(batch.records, batch.bytes, now, batch.timestamp_ms);
+            let topic = batch.partition.topic;
+            if codes.next().is_none_or(|code| code == ErrorCode::None.code()) && !topic.is_none() {
+                let flow = self.flows.entry((topic, TopicTrafficDirection::Writes)).or_default();
+                flow.add(batch.records, batch.bytes, cx.now, batch.timestamp_ms);
+
+                let is_repeated = cx.repeated.contains(&batch.partition);
+                self.writes.get_or_insert_default().add_batch(&batch, is_repeated, cx.wall_ms);
                 has_written = true;
             }
         }
@@ -589,290 +718,4 @@ fn resolve_topic_id(image: &MetadataImage, name: &str, id: TopicId) -> Option<To
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use bytes::Bytes;
-    use kafka_protocol::messages::fetch_request::FetchTopic;
-    use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-    use kafka_protocol::messages::produce_response::{
-        PartitionProduceResponse, TopicProduceResponse,
-    };
-    use kafka_protocol::messages::{HeartbeatRequest, TopicName};
-    use kafka_protocol::protocol::StrBytes;
-    use kafkarium_engine::controller::image::TopicImage;
-    use kafkarium_engine::controller::record::PartitionState;
-    use kafkarium_protocol::api::ApiKey;
-    use kafkarium_protocol::fetch::FetchReplyPartition;
-    use uuid::Uuid;
-
-    const ORDERS: TopicId = TopicId(Uuid::from_u128(7));
-    const CONNECTION: ConnectionId = ConnectionId(1);
-
-    fn image() -> MetadataImage {
-        let mut image = MetadataImage::default();
-        image.topic_ids.insert("orders".to_owned(), ORDERS);
-        let topic =
-            TopicImage { name: "orders".to_owned(), id: ORDERS, partitions: BTreeMap::new() };
-        image.topics.insert(ORDERS, Arc::new(topic));
-        image
-    }
-
-    fn header(api: ApiKey) -> RequestHeader {
-        RequestHeader {
-            api,
-            version: 9,
-            correlation_id: 1,
-            client_id: Some("shop".to_owned()),
-            client_host: None,
-        }
-    }
-
-    fn name() -> TopicName {
-        TopicName(StrBytes::from_static_str("orders"))
-    }
-
-    fn batch(records: i32) -> Batch {
-        let header = BatchHeader::parse(&[0; HEADER_SIZE]);
-        let header = BatchHeader { record_count: records, base_timestamp: 5_000, ..header };
-        Batch::from_parts(header, Bytes::from_static(b"0123456789"))
-    }
-
-    /// A request that writes this many records to each partition.
-    fn produce(records: &[i32]) -> Request {
-        let partition = |(index, records): (i32, &i32)| {
-            PartitionProduceData::default()
-                .with_index(index)
-                .with_records(Some(batch(*records).to_bytes()))
-        };
-        let partitions = (0..).zip(records).map(partition).collect();
-        let topic = TopicProduceData::default().with_name(name()).with_partition_data(partitions);
-        Request::Produce(ProduceRequest::default().with_topic_data(vec![topic]))
-    }
-
-    fn produced(codes: &[i16]) -> Response {
-        let partitions = codes
-            .iter()
-            .map(|code| PartitionProduceResponse::default().with_error_code(*code))
-            .collect();
-        let topic =
-            TopicProduceResponse::default().with_name(name()).with_partition_responses(partitions);
-        Response::Produce(ProduceResponse::default().with_responses(vec![topic]))
-    }
-
-    fn request_key(token: u64) -> RequestKey {
-        RequestKey { connection: CONNECTION, token: RequestToken(token) }
-    }
-
-    fn at(ms: u64) -> Instant {
-        Instant::from_millis(ms)
-    }
-
-    #[test]
-    fn acknowledged_records_count_in_any_order_of_responses() {
-        let mut client_counters = ClientTrafficCounters::default();
-        let image = image();
-        for (token, records) in [(1, [10, 20]), (2, [3, 4])] {
-            client_counters.on_request(
-                request_key(token),
-                &header(ApiKey::Produce),
-                &produce(&records),
-                &image,
-                at(1),
-            );
-        }
-        assert!(client_counters.take_reports(at(2)).is_empty(), "nothing is written yet");
-        client_counters.on_response(request_key(2), Some(&produced(&[0, 0])), &image, at(3));
-        client_counters.on_response(request_key(1), Some(&produced(&[0, 6])), &image, at(4));
-        let report = client_counters.take_reports(at(5));
-        let flow = report[0].flows[&(ORDERS, TopicTrafficDirection::Writes)];
-        assert_eq!(
-            (report.len(), flow.records, flow.at, flow.timestamp_ms),
-            (1, 17, Some(at(4)), 5_000)
-        );
-        assert_eq!(flow.bytes, 3 * batch(1).size() as u64);
-        assert_eq!(&*report[0].identity.client_id, "shop");
-        assert!(client_counters.take_reports(at(6)).is_empty(), "nothing is reported twice");
-        client_counters.on_request(
-            request_key(3),
-            &header(ApiKey::Produce),
-            &produce(&[5]),
-            &image,
-            at(7),
-        );
-        client_counters.on_response(request_key(3), None, &image, at(7));
-        assert_eq!(
-            client_counters.take_reports(at(8))[0].flows[&(ORDERS, TopicTrafficDirection::Writes)]
-                .records,
-            5,
-            "acks=0"
-        );
-    }
-
-    #[test]
-    fn readers_are_known_before_there_is_anything_to_read() {
-        let mut client_counters = ClientTrafficCounters::default();
-        let image = image();
-        let fetch = Request::Fetch(
-            FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]),
-        );
-        let send_fetch = |client_counters: &mut ClientTrafficCounters, ms| {
-            client_counters.on_request(
-                request_key(ms),
-                &header(ApiKey::Fetch),
-                &fetch,
-                &image,
-                at(ms),
-            )
-        };
-        send_fetch(&mut client_counters, 1);
-        assert_eq!(
-            client_counters.take_reports(at(2))[0].flows[&(ORDERS, TopicTrafficDirection::Reads)],
-            ConnectionTopicTraffic::default()
-        );
-        send_fetch(&mut client_counters, 3);
-        assert!(client_counters.take_reports(at(4)).is_empty(), "that is known");
-        send_fetch(&mut client_counters, 2 + IDLE_REPORT_MS);
-        assert_eq!(
-            client_counters.take_reports(at(3 + IDLE_REPORT_MS)).len(),
-            1,
-            "it is still there"
-        );
-        let partition = FetchReplyPartition {
-            records: vec![batch(4), batch(6)],
-            ..FetchReplyPartition::from_error(0, ErrorCode::None)
-        };
-        let topic = FetchReplyTopic {
-            name: "orders".to_owned(),
-            id: TopicId::NONE,
-            partitions: vec![partition],
-        };
-        let reply = ClientFetchResponse {
-            topics: vec![topic],
-            ..ClientFetchResponse::from_error(ErrorCode::None)
-        };
-        client_counters.on_response(
-            request_key(5),
-            Some(&Response::Fetch(reply)),
-            &image,
-            at(20_000),
-        );
-        send_fetch(&mut client_counters, 26_000);
-        let report = client_counters.take_reports(at(26_000));
-        assert_eq!(
-            (report[0].flows[&(ORDERS, TopicTrafficDirection::Reads)].records, report[0].pause_ms),
-            (10, 6_000)
-        );
-    }
-
-    #[test]
-    fn a_change_of_the_read_replica_is_reported() {
-        let mut client_counters = ClientTrafficCounters::default();
-        let mut image = image();
-        let state = PartitionState {
-            replicas: vec![BrokerId(1), BrokerId(3)],
-            isr: vec![BrokerId(1), BrokerId(3)],
-            elr: Vec::new(),
-            last_known_elr: Vec::new(),
-            adding: Vec::new(),
-            removing: Vec::new(),
-            leader: Some(BrokerId(1)),
-            leader_epoch: 4,
-            partition_epoch: 4,
-            is_recovering: false,
-            last_in_sync: Vec::new(),
-            damaged: Vec::new(),
-        };
-        let partitions = [(0, Arc::new(state))].into_iter().collect();
-        let topic = TopicImage { name: "orders".to_owned(), id: ORDERS, partitions };
-        image.topics.insert(ORDERS, Arc::new(topic));
-        let fetch = Request::Fetch(
-            FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]),
-        );
-        client_counters.on_request(request_key(1), &header(ApiKey::Fetch), &fetch, &image, at(1));
-        let mut respond = |preferred_read_replica: Option<BrokerId>, records: Vec<Batch>| {
-            let blank = FetchReplyPartition::from_error(0, ErrorCode::None);
-            let partitions = vec![FetchReplyPartition { preferred_read_replica, records, ..blank }];
-            let topic =
-                FetchReplyTopic { name: "orders".to_owned(), id: TopicId::NONE, partitions };
-            let reply = ClientFetchResponse {
-                topics: vec![topic],
-                ..ClientFetchResponse::from_error(ErrorCode::None)
-            };
-            client_counters.on_response(
-                request_key(1),
-                Some(&Response::Fetch(reply)),
-                &image,
-                at(2),
-            );
-            client_counters
-                .take_reports(at(3))
-                .into_iter()
-                .flat_map(|report| report.read_replicas)
-                .collect::<Vec<_>>()
-        };
-        let read_replica = |follower| ReadReplicaChange {
-            partition: PartitionId::new(ORDERS, 0),
-            leader_epoch: 4,
-            follower,
-        };
-        assert_eq!(respond(None, vec![batch(1)]), [], "it reads from the leader, as all do");
-        assert_eq!(respond(Some(BrokerId(3)), Vec::new()), [read_replica(Some(BrokerId(3)))]);
-        assert_eq!(respond(Some(BrokerId(3)), Vec::new()), [], "that is known");
-        assert_eq!(respond(None, vec![batch(1)]), [read_replica(None)]);
-    }
-
-    #[test]
-    fn a_closed_connection_is_reported_once_more() {
-        let mut client_counters = ClientTrafficCounters::default();
-        let image = image();
-        let beat =
-            HeartbeatRequest::default().with_group_id(StrBytes::from_static_str("billing").into());
-        let beat = Request::Heartbeat(beat);
-        client_counters.on_request(
-            request_key(1),
-            &header(ApiKey::Heartbeat),
-            &beat,
-            &image,
-            at(1),
-        );
-        client_counters.on_connection_closed(CONNECTION);
-        let report = client_counters.take_reports(at(2));
-        assert_eq!((report.len(), &*report[0].identity.group), (1, "billing"));
-        client_counters.on_connection_closed(CONNECTION);
-        assert!(client_counters.take_reports(at(3)).is_empty());
-    }
-
-    /// Fetches a topic that is deleted before the next request.
-    fn fetch_temporary_topic(
-        counters: &mut ClientTrafficCounters,
-        connection: ConnectionId,
-        number: u64,
-    ) {
-        let id = TopicId(Uuid::from_u128(u128::from(number) + 100));
-        let mut image = image();
-        image.topics.insert(
-            id,
-            Arc::new(TopicImage { name: "temporary".to_owned(), id, partitions: BTreeMap::new() }),
-        );
-        let fetch =
-            FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic_id(id.0)]);
-        let request = RequestKey { connection, token: RequestToken(number) };
-        counters.on_request(request, &header(ApiKey::Fetch), &Request::Fetch(fetch), &image, at(1));
-    }
-
-    #[test]
-    fn without_reports_closed_connections_and_deleted_topics_do_not_accumulate() {
-        let mut counters = ClientTrafficCounters::default();
-        for number in 2..3_000 {
-            fetch_temporary_topic(&mut counters, CONNECTION, number);
-            fetch_temporary_topic(&mut counters, ConnectionId(number), number);
-            counters.on_connection_closed(ConnectionId(number));
-        }
-        assert_eq!(
-            (counters.connections.len(), counters.changed.len(), counters.closed.len()),
-            (1, 1, CLOSED_MAX)
-        );
-        let open = &counters.connections[&CONNECTION];
-        assert!(open.reads.len() <= 2 && open.flows.len() <= 2, "{open:?}");
-    }
-}
+mod tests;
