@@ -9,7 +9,7 @@
 
 use super::mark;
 use crate::numbers::{format_duration, format_event_time, format_round_duration};
-use crate::pen::{Pen, StyledText, styled, styled_width, width};
+use crate::pen::{Pen, StyledText, styled, styled_width, truncate_at_word_boundary, width};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use kafkarium_view::{ClusterView, TimelineEvent, TimelineEventKind};
 use ratatui::layout::Rect;
@@ -20,6 +20,9 @@ use std::cmp::Reverse;
 const SAME_MOMENT_MS: u64 = 300;
 /// A fault keeps a line above the events that follow it within this time, in milliseconds.
 const EFFECT_DELAY_MAX_MS: u64 = 15_000;
+
+/// A text keeps this width, even if the notes after it are then cut.
+const TEXT_CELLS_MIN: u16 = 24;
 
 /// The events of one line, the oldest first. There is at least one.
 pub(crate) struct EventLine<'a> {
@@ -108,7 +111,9 @@ impl<'a> EventLine<'a> {
             role @ (ColorRole::Dead | ColorRole::Lag) => role,
             _ => ColorRole::Text,
         };
-        vec![time, styled(join_fitting(&texts, available), theme.fg(role)), styled(notes, dim)]
+        let text = join_fitting(&texts, available);
+        let text = shorten_before_figures(event.kind, text, available.max(TEXT_CELLS_MIN));
+        vec![time, styled(text, theme.fg(role)), styled(notes, dim)]
     }
 }
 
@@ -128,6 +133,22 @@ fn describe(view: &ClusterView, event: &TimelineEvent) -> String {
             }
         }
     }
+}
+
+/// Shortens a text to `cells`. An outage keeps the duration at its end, and a loss its offsets.
+fn shorten_before_figures(kind: TimelineEventKind, text: String, cells: u16) -> String {
+    if width(&text) <= cells {
+        return text;
+    }
+
+    let figures_at = match kind {
+        TimelineEventKind::WritesUnavailable => text.rfind(" for "),
+        TimelineEventKind::RecordsLost => text.rfind(" offset"),
+        _ => None,
+    };
+    let (words, figures) = text.split_at(figures_at.unwrap_or(text.len()));
+    let room = cells.saturating_sub(width(figures)).max(TEXT_CELLS_MIN / 2);
+    format!("{}{figures}", truncate_at_word_boundary(words, room))
 }
 
 /// As many texts as fit, but at least one, and the number of the others.
@@ -402,6 +423,33 @@ mod tests {
         let ended = "t-0 has no leader (ended after 873 ms)";
         assert_eq!(texts(&view, 80, 2, None), [ended, "kill −9 broker 2; kill −9 broker 3"]);
         assert_eq!(texts(&view, 42, 1, None), ["kill −9 broker 2; and 1 more"]);
+    }
+
+    #[test]
+    fn a_narrow_line_keeps_its_duration_and_its_offsets() {
+        use TimelineEventKind::WritesUnavailable;
+        let view = view_with(&[
+            (1_000, LeaderLost, "orders-0 has no leader: no eligible replica runs", Some(1_875)),
+            (
+                2_000,
+                WritesUnavailable,
+                "orders-0 accepted no writes with acks=all for 574 ms",
+                None,
+            ),
+            (
+                3_000,
+                RecordsLost,
+                "17 acknowledged records lost in orders-0, offsets 40 to 56",
+                None,
+            ),
+        ]);
+        let expected = [
+            "orders-0 has no leader: … (ended after 875 ms)",
+            "orders-0 accepted no writes with … for 574 ms",
+            "17 acknowledged records lost … offsets 40 to 56",
+        ];
+        assert_eq!(texts(&view, 61, 3, None), expected);
+        assert!(texts(&view, 80, 2, None).iter().all(|line| !line.contains('…')));
     }
 
     #[test]
