@@ -317,8 +317,11 @@ fn add_box(
     mut lines: Vec<ClientLine>,
     column: Rect,
 ) -> Rect {
-    if input.geometry.is_vertical {
+    if input.geometry.has_vertical_client_boxes {
         return add_client_row(scene, noun, &lines, column);
+    }
+    if input.geometry.is_vertical {
+        return add_client_rows(scene, noun, &lines, column);
     }
 
     let has_box = input.geometry.has_client_boxes;
@@ -353,7 +356,23 @@ fn add_box(
     Rect::new(area.x.saturating_sub(gap), area.y + u16::from(height > 1), area.width + gap, 1)
 }
 
-/// Adds the producers or the consumers of a vertical scene. Returns the row at which links end.
+/// Divides the lines among the rows of an area, of which the last ones are used first. Returns the
+/// row at which links end.
+fn add_client_rows(scene: &mut Scene, noun: &str, lines: &[ClientLine], area: Rect) -> Rect {
+    let last = Rect { y: area.bottom() - 1, height: 1, ..area };
+    if lines.is_empty() {
+        return add_client_row(scene, noun, lines, last);
+    }
+
+    let rows = lines.chunks(lines.len().div_ceil(area.height.into()));
+    for (lines, y) in rows.rev().zip((area.y..area.bottom()).rev()) {
+        add_client_row(scene, noun, lines, Rect { y, ..last });
+    }
+    last
+}
+
+/// Adds producers or consumers of a vertical scene, side by side. Returns the row at which links
+/// end.
 fn add_client_row(scene: &mut Scene, noun: &str, lines: &[ClientLine], area: Rect) -> Rect {
     scene.shapes.push(SceneShape::Frame {
         area,
@@ -362,8 +381,13 @@ fn add_client_row(scene: &mut Scene, noun: &str, lines: &[ClientLine], area: Rec
         broker: None,
     });
     let middle = Rect { y: area.y + area.height / 2, height: 1, ..area };
-    let rest =
-        scene.add_text(row_inside(area, area.y, 0), &format!(" {noun} "), ColorRole::Text, true);
+
+    // In a single row, the names and their results come before the title.
+    let top = row_inside(area, area.y, 0);
+    let title = format!(" {noun} ");
+    let text_width: u16 = lines.iter().map(|(text, _)| width(text) + 1).sum();
+    let has_title = area.height > 1 || width(&title) + text_width <= top.width + 1;
+    let rest = scene.add_text(top, if has_title { &title } else { " " }, ColorRole::Text, true);
 
     let mut row = if area.height == 1 { rest } else { row_inside(area, middle.y, 1) };
     for (text, role) in lines {

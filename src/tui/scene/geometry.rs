@@ -25,6 +25,8 @@ const HORIZONTAL_WIDTH_MIN: u16 = 56;
 const VERTICAL_LEFT_LANE: u16 = 3;
 /// The same at its right, where the links of followers run too.
 const VERTICAL_RIGHT_LANE: u16 = 5;
+/// The most rows of the producers of a vertical scene.
+const VERTICAL_PRODUCER_ROWS_MAX: usize = 3;
 /// The columns at the right of the brokers in which the links of followers run.
 const FOLLOWER_LANE: u16 = 3;
 
@@ -100,7 +102,9 @@ pub(super) fn height_without_text(view: &ClusterView, area: Rect) -> u16 {
 enum RowUse {
     /// A row for the producers above the brokers, and one for the consumers below them.
     VerticalLayout,
-    /// The row of the controllers, unless they are well and the offsets need it.
+    /// In a vertical scene, a row for each further load of a lesson.
+    ProducerRows,
+    /// The row of the controllers, unless they are well and the offsets or the producers need it.
     UrgentQuorumRow,
     /// The sentence of a lesson's scene, whose first row is its heading.
     LessonSentenceRow,
@@ -144,8 +148,9 @@ impl RowUse {
 
 /// The order in which spare rows are used: content first, then borders, then blank rows. A use that
 /// does not fit is skipped, so a later one that needs fewer rows can still get them.
-const ROW_PRIORITY: [RowUse; 17] = [
+const ROW_PRIORITY: [RowUse; 18] = [
     RowUse::VerticalLayout,
+    RowUse::ProducerRows,
     RowUse::UrgentQuorumRow,
     RowUse::LessonSentenceRow,
     RowUse::OffsetRow,
@@ -172,6 +177,8 @@ struct RowNeeds {
     quorum_row: Option<RowUse>,
     has_layers: bool,
     has_offset_row: bool,
+    /// The loads of a lesson after its first.
+    further_loads: u16,
     is_lesson: bool,
 }
 
@@ -183,6 +190,8 @@ struct SceneRows {
     above_brokers: u16,
     /// Of the producers and of the consumers, each; 0 unless the scene is vertical.
     clients: u16,
+    /// What the producers have besides.
+    further_producers: u16,
     /// Within each broker.
     padding: u16,
     between_brokers: u16,
@@ -196,8 +205,15 @@ struct SceneRows {
 impl SceneRows {
     /// Distributes the rows of an area in the order of [`ROW_PRIORITY`].
     fn distribute(needs: &RowNeeds, area: Rect) -> SceneRows {
-        let RowNeeds { density, brokers, quorum_row, has_layers, has_offset_row, is_lesson } =
-            *needs;
+        let RowNeeds {
+            density,
+            brokers,
+            quorum_row,
+            has_layers,
+            has_offset_row,
+            further_loads,
+            is_lesson,
+        } = *needs;
         let is_narrow = area.width < ROOMY_WIDTH;
         let has_partition_names = density.partitions > 1;
         let has_text = density.text == SceneText::Included;
@@ -220,16 +236,16 @@ impl SceneRows {
                     &mut rows.clients,
                     1,
                 ),
+                RowUse::ProducerRows => {
+                    (rows.clients > 0, further_loads, &mut rows.further_producers, further_loads)
+                }
                 RowUse::UrgentQuorumRow | RowUse::QuorumRow => {
                     (quorum_row == Some(row_use), 1, &mut rows.quorum, 1)
                 }
                 RowUse::LessonSentenceRow => (is_lesson, 1, &mut rows.sentence, 1),
-                RowUse::OffsetRow => (
-                    has_offset_row && !has_partition_names && rows.clients == 0,
-                    1,
-                    &mut rows.offsets,
-                    1,
-                ),
+                RowUse::OffsetRow => {
+                    (has_offset_row && !has_partition_names, 1, &mut rows.offsets, 1)
+                }
                 RowUse::NarrowSentenceRow => (is_narrow, 1, &mut rows.sentence, 1),
                 RowUse::SecondLegendRow => (!has_partition_names, 1, &mut rows.legend, 1),
                 RowUse::WideSentenceRow => (!is_narrow && !is_lesson, 1, &mut rows.sentence, 1),
@@ -239,7 +255,9 @@ impl SceneRows {
                 RowUse::QuorumBorders => {
                     (rows.quorum > 0 && density.has_boxes, 2, &mut rows.quorum, 2)
                 }
-                RowUse::ClientBorders => (rows.clients > 0, 4, &mut rows.clients, 2),
+                RowUse::ClientBorders => {
+                    (rows.clients > 0 && rows.further_producers == 0, 4, &mut rows.clients, 2)
+                }
                 RowUse::BlankAboveLegend => (true, 1, &mut rows.above_legend, 1),
                 RowUse::BlanksBetweenBrokers => {
                     (true, brokers.saturating_sub(1), &mut rows.between_brokers, 1)
@@ -283,6 +301,8 @@ pub(super) struct SceneGeometry<'a> {
     pub has_client_boxes: bool,
     /// Whether the clients are above and below the brokers.
     pub is_vertical: bool,
+    /// Whether they are boxes there, or single rows.
+    pub has_vertical_client_boxes: bool,
 }
 
 /// Whether the topic has a consumer, or may get one. If not, the brokers take its columns.
@@ -342,7 +362,10 @@ impl<'a> SceneGeometry<'a> {
             .iter()
             .any(|card| card.state.is_dead() || options.selected_broker == Some(card.id));
         let has_offset_row = script.is_some_and(|script| script.shows_layer(SceneLayer::Offsets));
-        let quorum_row = if is_quorum_urgent || !has_offset_row {
+        let loads = script.map_or(0, SceneScript::load_count).min(VERTICAL_PRODUCER_ROWS_MAX);
+        let further_loads = (loads as u16).saturating_sub(1);
+        let has_producer_rows = further_loads > 0 && width < HORIZONTAL_WIDTH_MIN;
+        let quorum_row = if is_quorum_urgent || !(has_offset_row || has_producer_rows) {
             RowUse::UrgentQuorumRow
         } else {
             RowUse::QuorumRow
@@ -353,6 +376,7 @@ impl<'a> SceneGeometry<'a> {
             quorum_row: has_controllers.then_some(quorum_row),
             has_layers: !options.layers.is_empty(),
             has_offset_row,
+            further_loads,
             is_lesson,
         };
         let rows = SceneRows::distribute(&needs, area);
@@ -392,14 +416,19 @@ impl<'a> SceneGeometry<'a> {
             has_boxes: density.has_boxes,
             has_client_boxes,
             is_vertical: rows.clients > 0,
+            has_vertical_client_boxes: rows.clients > 1,
         };
 
         let broker_height = density.broker_height() + rows.padding;
         let first_broker = if geometry.is_vertical {
             let box_width = width - VERTICAL_LEFT_LANE - VERTICAL_RIGHT_LANE;
-            let producers = Rect::new(body.x + VERTICAL_LEFT_LANE, top, box_width, rows.clients);
+            let height = rows.clients + rows.further_producers;
+            let producers = Rect::new(body.x + VERTICAL_LEFT_LANE, top, box_width, height);
             geometry.producers = producers;
-            geometry.consumers = Rect { y: bottom - rows.clients, ..producers };
+            // The offsets belong to the brokers, so they stand above the consumers.
+            geometry.offsets.y = bottom - rows.clients;
+            geometry.consumers =
+                Rect { y: geometry.offsets.bottom(), height: rows.clients, ..producers };
             Rect { y: producers.bottom(), height: broker_height, ..producers }
         } else {
             let client_lane = (width / 9).saturating_sub(3 + 2 * u16::from(is_lesson)).max(3);

@@ -10,7 +10,7 @@ use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand};
 use kafkarium_lessons::ScriptedTopic;
 use kafkarium_view::lesson_model::{Lesson, LessonFocus, LessonScriptAction};
 use kafkarium_view::{ClusterView, LessonState, SceneLayer};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The time that a `wait` is assumed to take.
@@ -82,6 +82,19 @@ impl<'a> SceneScript<'a> {
                 Command::Consume(ConsumeCommand::Join(_)) | Command::Demo => true,
                 _ => false,
             })
+    }
+
+    /// How many loads of different names the lesson starts on the topic.
+    pub(super) fn load_count(self) -> usize {
+        let names = self.commands().filter_map(|command| match command {
+            Command::Produce(ProduceOrStopCommand::Records(load))
+                if load.records.rate.is_some() && load.topic == self.topic =>
+            {
+                Some(load.workload_name())
+            }
+            _ => None,
+        });
+        BTreeSet::from_iter(names).len()
     }
 
     /// Whether the producer with this short client id is one of the lesson, and runs no more.

@@ -7,10 +7,13 @@ use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClusterPredicate, Command, GroupCommand, resolve_selector,
 };
 use kafkarium_tui::input::KeyCode;
+use kafkarium_tui::scene::{Scene, SceneShape};
+use kafkarium_tui::screens::learn::lesson_scene_options;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::LessonState;
 use kafkarium_view::lesson_model::{LessonScriptAction, LessonTextSpan, ShownLessonPart};
+use ratatui::layout::Rect;
 use std::sync::Arc;
 
 /// Something that a command or claim names.
@@ -265,4 +268,38 @@ fn the_picture_of_a_hurried_restart_has_the_refusal_of_the_producer() {
     let picture = picture(&mut reader);
     assert!(picture.contains("shop") && picture.contains("NOT_ENOUGH_REPLICAS"), "{picture}");
     assert!(picture.contains("Producers and consumer groups"), "{picture}");
+}
+
+/// The texts of each scene of a lesson, in the columns and rows that a phone has for it.
+fn scene_texts_on_a_phone(lesson: &str) -> Vec<Vec<String>> {
+    let mut reader = LessonConsole::new(lesson, ThemeName::Dark, 120, 36);
+    let mut pages = Vec::new();
+    while reader.turn_page() {
+        let Some(options) = lesson_scene_options(&reader.model) else { continue };
+        let shapes = Scene::new(&reader.model.view, &options, Rect::new(0, 0, 45, 16)).shapes;
+        pages.push(Vec::from_iter(shapes.into_iter().filter_map(|shape| match shape {
+            SceneShape::Text { text, .. } => Some(text),
+            _ => None,
+        })));
+    }
+    pages
+}
+
+#[test]
+fn a_phone_has_every_producer_of_a_page_and_the_offsets_that_it_argues_with() {
+    let mut pages = scene_texts_on_a_phone("price-of-acks");
+    pages.retain(|texts| texts.iter().any(|text| text.starts_with("acks-0")));
+    assert!(pages.len() >= 2, "{pages:?}");
+    for texts in pages {
+        for producer in ["acks-0", "acks-1", "acks-all"] {
+            let is_whole = |text: &String| text.starts_with(producer) && !text.contains('…');
+            assert!(texts.iter().any(is_whole), "{producer}: {texts:?}");
+        }
+    }
+
+    let pages = scene_texts_on_a_phone("unclean-election");
+    assert!(pages.len() >= 6, "{pages:?}");
+    for texts in pages {
+        assert!(texts.iter().any(|text| text == "offset"), "{texts:?}");
+    }
 }
