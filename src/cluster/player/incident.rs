@@ -40,7 +40,7 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
             Some("in an incident, the cause is yours to find")
         }
         Command::Rewind { .. } | Command::Branch | Command::Step { .. } => {
-            Some("an operator cannot go back in time: g on screen 9 starts the incident again")
+            Some("an operator cannot go back in time, but you can start the incident again")
         }
         // It would replace a slow disk of the incident with one that is just fast enough.
         Command::Disk(DiskFaultCommand::Slow { .. }) => {

@@ -48,8 +48,7 @@ impl IncidentRole {
     /// What to do after a repair whose harm is final.
     fn restart_instruction(self) -> &'static str {
         if self == IncidentRole::Learner {
-            " No command takes that back. To start the incident again, press g, or type restart in \
-             plain mode."
+            " No command takes that back, so start the incident again."
         } else {
             " No command takes that back. To start the incident again, quit and run up --incident."
         }
@@ -110,7 +109,7 @@ impl IncidentProgress {
             (LessonReaderAction::Next, Locating | Diagnosing) => match self.chosen {
                 None => {
                     self.feedback =
-                        Some(Paragraph::labelled("Choose an answer first:", "press its letter."))
+                        Some(Paragraph::labelled("Choose an answer first,", "and then confirm it."))
                 }
                 Some(chosen) if self.phase == Locating => self.answer_evidence(chosen),
                 Some(chosen) => self.answer_cause(chosen),

@@ -12,7 +12,9 @@ use super::incident_progress::{IncidentProgress, IncidentRole};
 use kafkarium_base::time::Instant;
 use kafkarium_command::Command;
 use kafkarium_sim::interactive::SimLessonDriver;
+use kafkarium_sim::run::SimPhase;
 use kafkarium_sim::run::timeline::SimTimeline;
+use kafkarium_sim::world::{SimProcessState, World};
 use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonState, LessonView};
 use std::time::Duration;
 
@@ -25,6 +27,11 @@ const REPLAY_MAX_MS: u128 = 8_000;
 const CHECK_DELAY: Duration = Duration::from_millis(250);
 /// For this real time after a check, `↵` does nothing: it was pressed during the check.
 const KEY_DELAY: Duration = Duration::from_millis(700);
+
+/// How long a solved incident runs on at most, for its replicas to catch up.
+const CATCH_UP_MAX: Duration = Duration::from_secs(60);
+/// The virtual time between two looks at them. The observer knows of a change after this time.
+const CATCH_UP_STEP: Duration = Duration::from_secs(1);
 
 /// The real time around a check of the repair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +80,27 @@ impl SimIncidentSession {
         self.progress.phase = IncidentPhase::Replaying;
         self.is_exploring = false;
     }
+}
+
+/// Runs the cluster until the replicas of all running brokers are in sync. The check has waited for
+/// that only on its copy, and the clock of a solved incident stands still.
+fn let_replicas_catch_up(timeline: &mut SimTimeline) {
+    let end = timeline.now() + CATCH_UP_MAX;
+    loop {
+        let is_last = is_in_sync(timeline.world()) || timeline.now() >= end;
+        timeline.run_to_time(timeline.now() + CATCH_UP_STEP);
+        if is_last || timeline.phase() == SimPhase::Done {
+            return;
+        }
+    }
+}
+
+fn is_in_sync(world: &World) -> bool {
+    let is_running = |id| world.nodes.get(id).is_some_and(|node| node.power == SimProcessState::On);
+    let mut partitions = world.newest_image().into_iter().flat_map(|image| image.partitions());
+    partitions.all(|(_, _, state)| {
+        state.replicas.iter().all(|id| state.isr.contains(id) || !is_running(id))
+    })
 }
 
 impl SimLessonDriver for SimIncidentSession {
@@ -132,6 +160,9 @@ impl SimLessonDriver for SimIncidentSession {
             RepairCheckTimer::Before(_) => {
                 self.progress
                     .end_check(self.progress.player.check_repair(&self.baseline, timeline));
+                if self.progress.phase == IncidentPhase::Solved {
+                    let_replicas_catch_up(timeline);
+                }
                 self.check_timer = RepairCheckTimer::After(KEY_DELAY);
                 return true;
             }

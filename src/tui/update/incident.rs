@@ -27,7 +27,7 @@ pub(super) fn explain_unavailable_key(model: &mut Model, binding: &KeyBinding) {
         }
         Step | Rewind | Past | Frames => (
             "In an incident, you cannot step or go back in time.",
-            "g on screen 9 starts it again.".to_owned(),
+            "On screen 9 you can start it again.".to_owned(),
         ),
         _ => return,
     };

@@ -16,6 +16,7 @@ mod failover;
 mod faults;
 mod first_jobs;
 mod habits;
+mod incident_clock;
 mod incidents;
 mod learn;
 mod lesson_commands;

@@ -65,8 +65,11 @@ impl InteractiveSim {
     /// Begins a lesson in a run that is at its beginning. This takes the virtual time up to the
     /// lesson's first stop.
     pub fn open_lesson(&mut self, open: impl FnOnce(&mut SimTimeline) -> Box<dyn SimLessonDriver>) {
-        self.lesson = Some(open(&mut self.timeline));
-        // A script without text before its first line is already running.
+        let lesson = open(&mut self.timeline);
+        // An incident runs from its start, and from then on its learner controls the clock. A
+        // script without text before its first line is already running too.
+        self.is_paused = lesson.should_pause();
+        self.lesson = Some(lesson);
         self.follow_lesson();
     }
 
@@ -141,9 +144,14 @@ impl InteractiveSim {
         self.lesson.as_ref().map(|lesson| lesson.view(self.timeline.now()))
     }
 
+    /// The page of the open lesson, from 1.
+    pub fn lesson_page(&self) -> Option<usize> {
+        self.lesson.as_ref().map(|lesson| lesson.page())
+    }
+
     /// The lesson and its page, unless it is a user's incident or has a plan.
     pub(super) fn lesson_origin(&self) -> Option<SimOrigin> {
-        let page = self.lesson.as_ref()?.page();
+        let page = self.lesson_page()?;
         let lesson = self.lesson_view()?.lesson;
         let name = lesson.name.clone();
         let text = (!kafkarium_lessons::is_builtin(&lesson)).then(|| lesson.source.clone());
