@@ -21,8 +21,8 @@ use crate::theme::Theme;
 use crate::update::side_effects::with_side_effect;
 use crate::update::{encodings, update};
 use kafkarium_view::{
-    ConsoleBackend, LessonReaderAction, SimProgress, SqlQueryState, TailDirection, TailId,
-    TailUpdate, ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ConsoleBackend, LessonReaderAction, LinkSelection, SimProgress, SqlQueryState, TailDirection,
+    TailId, TailUpdate, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -208,6 +208,10 @@ impl ConsoleModelDriver {
     /// Runs a command of the console, or queues it while a simulated cluster is busy. An immediate
     /// result goes back to the console.
     fn execute_command(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Msg> {
+        if cmd == Cmd::EndCommand {
+            backend.end_command();
+            return None;
+        }
         if is_independent_of_cluster(&cmd) {
             self.outbox.push(cmd);
             return None;
@@ -243,7 +247,7 @@ impl ConsoleModelDriver {
 
         // What has followed from a request stays ahead of the later ones.
         if !queued.is_empty() {
-            let ended = SimProgress { is_command: false, ..progress };
+            let ended = SimProgress { is_command: false, can_be_ended: false, ..progress };
             let busy = self.model.busy_sim.get_or_insert_with(|| BusySim::new(ended));
             busy.queued.append(&mut queued);
         }
@@ -273,6 +277,21 @@ impl ConsoleModelDriver {
             }
         }
         None
+    }
+
+    /// Selects what a link names, in place of what a new cluster or a lesson selects by itself.
+    pub fn select_linked(&mut self, backend: &mut impl ConsoleBackend, selection: &LinkSelection) {
+        if *selection == LinkSelection::default() {
+            return;
+        }
+
+        self.refresh_view(backend);
+        let cluster = &mut self.model.cluster;
+        cluster.broker = selection.broker.or(cluster.broker);
+        if let Some(partition) = &selection.partition {
+            cluster.list.select_item(partition.clone());
+            cluster.is_chosen = true;
+        }
     }
 
     /// Stops reading records, before the backend changes to another cluster.

@@ -50,6 +50,10 @@ fn screen_keys(model: &Model) -> Vec<KeyLabel<'static>> {
         ));
     }
     keys.extend(model.screen_spec().keys.hints(model));
+    if model.can_end_command() {
+        keys.retain(|(key, _)| *key != "Space");
+        keys.insert(0, ("Space", "end the command"));
+    }
     keys
 }
 

@@ -11,8 +11,10 @@ use super::layout::{HeightBreakpoint, ScreenLayout, TimelineHeight};
 use super::list::input::FilterInput;
 use super::msg::CommandEffectPreview;
 use super::notices;
+use super::numbers::format_simulated_time;
 use super::overlays::Dialog;
 use super::overlays::toast::Toast;
+use super::screens::broker::BrokerPage;
 use super::screens::cluster::WINDOW_MS;
 use super::screens::query::SqlScreen;
 use super::screens::records::RecordsScreen;
@@ -26,8 +28,8 @@ use super::widgets::ledger_row;
 use super::widgets::timeline::{HISTORIES_FROM_ROWS, TimeAxis, TimelineArea};
 use kafkarium_command::CommandDoc;
 use kafkarium_view::{
-    ClusterView, ExplanationSubject, LocalTimeZone, PartitionRow, RecordPosition, TailDirection,
-    ViewRequest,
+    ClusterView, ExplanationSubject, LinkSelection, LocalTimeZone, PartitionName, PartitionRow,
+    RecordPosition, TailDirection, ViewRequest,
 };
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -37,6 +39,8 @@ pub use super::screens::cluster::ClusterPane;
 
 /// The name of the scene in a link.
 const SCENE_NAME: &str = "scene";
+/// The name of a broker's page in a link.
+const BROKER_PAGE_NAME: &str = "broker";
 /// The name of the page's first screen in a link. A terminal opens the scene.
 pub const START_NAME: &str = "start";
 
@@ -229,18 +233,42 @@ impl Model {
 
     /// The name of the visible screen in a link.
     pub fn screen_name(&self) -> String {
-        let is_scene = self.screen == Screen::Cluster && self.cluster.shows_scene;
-        if is_scene { SCENE_NAME.to_owned() } else { self.screen.spec().name.to_lowercase() }
+        match self.screen {
+            Screen::Cluster if self.cluster.broker_page.is_some() => BROKER_PAGE_NAME.to_owned(),
+            Screen::Cluster if self.cluster.shows_scene => SCENE_NAME.to_owned(),
+            screen => screen.spec().name.to_lowercase(),
+        }
+    }
+
+    /// What a link has to select, because the console would not do so by itself.
+    pub fn link_selection(&self) -> LinkSelection {
+        if self.screen == Screen::Learn {
+            return LinkSelection::default();
+        }
+
+        let cluster = &self.cluster;
+        let is_own_choice = cluster.is_chosen || self.screen == Screen::Partition;
+        // The row of a topic stands for its first partition.
+        let partition = match &cluster.list.selected {
+            Some(name) if is_own_choice => {
+                Some(PartitionName::new(&name.topic, name.partition.max(0)))
+            }
+            _ => None,
+        };
+        let first_broker = self.view.brokers.first().map(|card| card.id);
+        LinkSelection { partition, broker: cluster.broker.filter(|id| Some(*id) != first_broker) }
     }
 
     /// Opens the screen that a link names. Returns whether there is one with this name.
     pub fn open_named_screen(&mut self, name: &str) -> bool {
         self.cluster.shows_scene = [SCENE_NAME, START_NAME].contains(&name);
+        self.cluster.broker_page = (name == BROKER_PAGE_NAME).then(BrokerPage::default);
         let named = Screen::ALL
             .iter()
             .copied()
             .find(|screen| screen.spec().name.eq_ignore_ascii_case(name));
-        let screen = named.or(self.cluster.shows_scene.then_some(Screen::Cluster));
+        let is_on_cluster = self.cluster.shows_scene || self.cluster.broker_page.is_some();
+        let screen = named.or(is_on_cluster.then_some(Screen::Cluster));
         self.screen = screen.unwrap_or(self.screen);
         screen.is_some()
     }
@@ -310,6 +338,17 @@ impl Model {
     /// Whether a simulated cluster computes, or has yet to take requests.
     pub fn is_waiting_for_sim(&self) -> bool {
         self.busy_sim.is_some()
+    }
+
+    /// Whether a simulated cluster computes a command that `Space` ends.
+    pub fn can_end_command(&self) -> bool {
+        self.busy_sim.as_ref().is_some_and(|busy| busy.progress.can_be_ended)
+    }
+
+    /// The simulated time that such a command has reached, as text; `None` without one.
+    pub fn time_reached_by_command(&self) -> Option<String> {
+        let progress = self.busy_sim.as_ref()?.progress;
+        progress.can_be_ended.then(|| format_simulated_time(progress.at_ms, 1))
     }
 
     /// Whether the user has opened the screen after the last view of a busy simulated cluster.

@@ -136,6 +136,8 @@ pub enum Cmd {
     RequestKeyForecast(KeyCommand),
     /// Return this key when a simulated cluster has finished the commands before it.
     RepeatClockKey(ClockKey),
+    /// End the command that a simulated cluster computes, ahead of the requests that wait for it.
+    EndCommand,
     /// Ask an attached cluster what a change does to its other users.
     CheckSideEffect(UncheckedChange),
     /// Request the possible values for the end of this line.

@@ -56,7 +56,7 @@ pub fn run_line(backend: &mut AttachedBackend, line: &str) -> Result<String, Str
     let reply =
         eventually(line, || backend.take_replies().into_iter().find(|reply| reply.id == id));
     match reply.outcome {
-        ConsoleCommandOutcome::Done { summary, output } => {
+        ConsoleCommandOutcome::Done { summary, output, .. } => {
             Ok(format!("{summary}{}", output.join("\n")))
         }
         ConsoleCommandOutcome::Failed { reason, .. }

@@ -132,7 +132,11 @@ impl SimReplayArgs {
         let link: RunLink = text.parse().map_err(CliError::usage)?;
         let is_lesson = link.origin.is_lesson();
         let repro_command = format!("kafkarium replay '{link}'");
-        let screen_name = link.screen.clone();
+        let options = ConsoleOptions {
+            screen_name: link.screen.clone(),
+            selection: link.selection.clone(),
+            ..self.console.options()
+        };
         let mut replay = RunLinkReplay::new(link);
         while !replay.advance() {}
         let warning = replay.warning();
@@ -152,7 +156,7 @@ impl SimReplayArgs {
                 self.socket.as_deref(),
                 None,
                 &repro_command,
-                ConsoleOptions { screen_name, ..self.console.options() },
+                options,
             );
         }
 
@@ -165,8 +169,7 @@ impl SimReplayArgs {
         let _control =
             self.socket.as_deref().map(|path| bind_control_socket(path, api)).transpose()?;
         backend.open_lesson_sim(sim)?;
-        let console =
-            ConsoleOptions { starts_in_lesson: true, screen_name, ..self.console.options() };
+        let console = ConsoleOptions { starts_in_lesson: true, ..options };
         run::run_console(backend, console).map(|_| ()).map_err(CliError::from)
     }
 }
@@ -179,7 +182,7 @@ pub(crate) fn random_seed() -> u64 {
 /// `kafkarium ctl`, `http` for other programs, and `repro_command` is the command that repeats the
 /// run.
 pub(crate) fn run_sim_console(
-    mut sim: InteractiveSim,
+    sim: InteractiveSim,
     console: &ConsoleArgs,
     socket: Option<&Path>,
     http: Option<HttpListener>,
@@ -188,7 +191,6 @@ pub(crate) fn run_sim_console(
 ) -> CliResult {
     let shutdown = if console.is_line_mode() { Some(register_shutdown_flag()?) } else { None };
     let is_paused = sim.time_to_next_event().is_none();
-    sim.shows_long_runs = !console.is_line_mode();
 
     // The speed of a pipe must not decide at which moment its commands run.
     let mut backend = SimConsoleBackend::open_with_held_clock(sim)?;

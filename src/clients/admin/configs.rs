@@ -316,6 +316,7 @@ impl From<AlterOutcome> for Reply {
             "changed": outcome.changed_count(),
         });
         Reply::success_with_data(format!("{}: {}.", outcome.entity, outcome.to_text()), data)
+            .notice_if(outcome.changed_count() == Some(0))
     }
 }
 

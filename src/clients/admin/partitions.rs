@@ -336,6 +336,7 @@ impl Election {
         };
         Reply::success_with_data(message(""), json!({"elected": elected, "unchanged": unchanged}))
             .with_detailed_text(message(&format_internal_note(internal)))
+            .notice_if(elected.is_empty())
     }
 
     /// Adds the partitions with a new leader, if there are any, and the refused ones to a failure.

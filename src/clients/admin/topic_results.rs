@@ -216,7 +216,7 @@ pub(crate) struct ExistingTopic<'a> {
 impl From<ExistingTopic<'_>> for Reply {
     fn from(ExistingTopic { name }: ExistingTopic<'_>) -> Reply {
         let text = format!("{name} exists already, and stays as it is.");
-        Reply::success_with_data(text, json!({"name": name, "existed": true}))
+        Reply::success_with_data(text, json!({"name": name, "existed": true})).notice_if(true)
     }
 }
 
@@ -231,6 +231,8 @@ impl From<AlteredTopic<'_>> for Reply {
     fn from(AlteredTopic { name, partitions, settings }: AlteredTopic<'_>) -> Reply {
         let set_count = settings.as_ref().map_or(0, |outcome| outcome.set_count);
         let mut data = json!({"name": name, "partitions": partitions, "settings": set_count});
+        let has_same_settings = settings.as_ref().and_then(AlterOutcome::changed_count) == Some(0);
+
         let mut changes = Vec::new();
         if let Some(outcome) = settings {
             changes.push(outcome.to_text());
@@ -238,5 +240,6 @@ impl From<AlteredTopic<'_>> for Reply {
         }
         changes.extend(partitions.map(|count| format!("{count} partitions now")));
         Reply::success_with_data(format!("{name}: {}.", changes.join(", ")), data)
+            .notice_if(has_same_settings && partitions.is_none())
     }
 }

@@ -198,7 +198,7 @@ impl<H: ConsoleHost> ConsoleReader for ConsoleClientTasks<H> {
     fn save_records(&mut self, request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
         let saver = RecordSaver::new(self.host.workload(), request);
         Some(self.spawn_command(&request.progress_text(), move || match saver.run() {
-            Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
+            Ok(summary) => ConsoleCommandOutcome::done(summary),
             Err(reason) => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
         }))
     }

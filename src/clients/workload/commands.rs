@@ -110,7 +110,7 @@ pub fn execute_produce(
         ProduceOrStopCommand::Stop { name } => {
             match (name, clients.stop_loads(name.as_deref()).as_slice()) {
                 (Some(name), []) => Reply::failed(format!("no load {name} runs")),
-                (None, []) => Reply::success("no load runs"),
+                (None, []) => Reply::success("no load runs").notice_if(true),
                 (_, names) => Reply::success_with_data(
                     format!("stopped {}; the ledger stays", names.join(", ")),
                     json!({ "stopped": names }),

@@ -172,10 +172,7 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
-        let done = |summary: &str| ConsoleCommandOutcome::Done {
-            summary: summary.to_owned(),
-            output: Vec::new(),
-        };
+        let done = |summary: &str| ConsoleCommandOutcome::done(summary);
 
         match parse_line(line) {
             Ok(Command::Pause) => {

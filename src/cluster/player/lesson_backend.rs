@@ -297,6 +297,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
         self.active_backend_mut().release();
     }
 
+    fn end_command(&mut self) {
+        self.active_backend_mut().end_command();
+    }
+
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.has_switched = false;
         let mut view = self.active_backend_mut().view(request);

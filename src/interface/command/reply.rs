@@ -18,6 +18,8 @@ pub enum ConsoleCommandOutcome {
         summary: String,
         /// Its output, line by line, if it has any (`topic list`).
         output: Vec<String>,
+        /// As in [`Reply::Done`].
+        is_notice: bool,
     },
     /// It failed and nothing changed, or the reason says what did.
     Failed {
@@ -33,6 +35,17 @@ pub enum ConsoleCommandOutcome {
         /// That part, line by line.
         output: Vec<String>,
     },
+}
+
+impl ConsoleCommandOutcome {
+    /// A success with one sentence, and no output.
+    pub fn done(summary: impl Into<String>) -> ConsoleCommandOutcome {
+        ConsoleCommandOutcome::Done {
+            summary: summary.into(),
+            output: Vec::new(),
+            is_notice: false,
+        }
+    }
 }
 
 /// What a command has done before it failed.
@@ -62,6 +75,9 @@ pub enum Reply {
         /// What lessons and the simulator's trace have instead of `text`, if that has details
         /// which existing lessons lack.
         compared_text: Option<String>,
+        /// Whether a command that is meant to change something has changed nothing, or was ended
+        /// early. A console then does not mark it as a success.
+        is_notice: bool,
     },
     /// It failed and nothing changed, or the reason says what did.
     Failed {
@@ -98,13 +114,14 @@ impl Reply {
             data: data.into(),
             warnings: Vec::new(),
             compared_text: None,
+            is_notice: false,
         }
     }
 
     /// A successful reply with the records that were read, and a text that has them too.
     pub fn success_with_records(text: String, records: Vec<DisplayRecord>) -> Reply {
         let data = ReplyData::from_records(records);
-        Reply::Done { text, data, warnings: Vec::new(), compared_text: None }
+        Reply::Done { text, data, warnings: Vec::new(), compared_text: None, is_notice: false }
     }
 
     /// Shows a more detailed text for a successful reply. Lessons keep comparing the present one.
@@ -114,6 +131,15 @@ impl Reply {
             && *text != detailed
         {
             *compared_text = Some(std::mem::replace(text, detailed));
+        }
+        self
+    }
+
+    /// Makes a successful reply a notice if `is_without_effect`.
+    #[must_use]
+    pub fn notice_if(mut self, is_without_effect: bool) -> Reply {
+        if let Reply::Done { is_notice, .. } = &mut self {
+            *is_notice |= is_without_effect;
         }
         self
     }
@@ -165,11 +191,11 @@ impl Reply {
     /// Converts the reply for a console, which shows one line as a summary and several as output.
     pub fn into_console_outcome(self) -> ConsoleCommandOutcome {
         match self {
-            Reply::Done { text, warnings, .. } => {
+            Reply::Done { text, warnings, is_notice, .. } => {
                 let warnings = warnings.iter().map(|warning| format!("Warning: {warning}."));
                 let mut output = Vec::from_iter(text.lines().map(str::to_owned).chain(warnings));
                 let summary = if output.len() == 1 { output.remove(0) } else { String::new() };
-                ConsoleCommandOutcome::Done { summary, output }
+                ConsoleCommandOutcome::Done { summary, output, is_notice }
             }
             Reply::Failed { reason, partial: Some(partial), .. } if !partial.text.is_empty() => {
                 let output = partial.text.lines().map(str::to_owned).collect();

@@ -8,8 +8,9 @@
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
 use super::{
-    ClusterView, LessonReaderAction, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState,
-    TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest, TopicTailRequest, ViewRequest,
+    BrokerId, ClusterView, LessonReaderAction, PartitionName, PredictedCommandEffect,
+    SaveRecordsRequest, SqlQueryState, TailId, TailUpdate, TopicEncodings, TopicEncodingsRequest,
+    TopicTailRequest, ViewRequest,
 };
 use crate::command_history::ClusterCommandHistory;
 use kafkarium_client::sasl::NewScramCredential;
@@ -33,6 +34,10 @@ pub trait ConsoleBackend {
 
     /// Ends a [`ConsoleBackend::try_hold`].
     fn release(&mut self) {}
+
+    /// Ends the command that a simulated cluster computes, if [`SimProgress::can_be_ended`]. It
+    /// does not block, and the command's reply follows as usual.
+    fn end_command(&mut self) {}
 
     /// The cluster as it is now (or at [`ViewRequest::at_ms`]). Called at most 30 times a second.
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView>;
@@ -177,6 +182,8 @@ pub struct SimProgress {
     /// Whether it is a command or an action of a lesson's reader, rather than the passing of time
     /// or the request of a screen.
     pub is_command: bool,
+    /// Whether it is a `run`, a `wait` or a `chaos`, which [`ConsoleBackend::end_command`] ends.
+    pub can_be_ended: bool,
 }
 
 /// What has changed since the last view, which decides how often to draw.
@@ -247,4 +254,11 @@ pub struct TopicSummary {
     pub replicas: u32,
     /// Kafka's own (`__consumer_offsets`).
     pub internal: bool,
+}
+
+/// What a link selects in the console. What it leaves out, the console selects by itself.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LinkSelection {
+    pub partition: Option<PartitionName>,
+    pub broker: Option<BrokerId>,
 }

@@ -1,5 +1,5 @@
 //! Messages: the newest one has rows of its own above the key bar, for six seconds. An error stays
-//! until `Esc` or the next message.
+//! until `Esc`, the next message or the next command.
 //!
 //! Invariant: a message covers nothing, because the layout makes room for it ([`Toast::height`]).
 
@@ -53,6 +53,11 @@ impl Toast {
     /// Whether `'` has a target.
     pub(crate) fn has_jump_target(&self) -> bool {
         self.partition.is_some() || self.broker.is_some()
+    }
+
+    /// Whether it reports an event of the cluster, and not the result of a command.
+    pub(crate) fn is_about_cluster(&self) -> bool {
+        self.event.is_some() || self.has_jump_target()
     }
 
     /// Whether it is an error that came so shortly before `now_ms` that it is shown again after the

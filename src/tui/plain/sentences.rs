@@ -304,7 +304,7 @@ pub(crate) fn format_explanation(
 /// The result of a command.
 pub(crate) fn format_reply(reply: &ConsoleCommandReply) -> Vec<String> {
     match &reply.outcome {
-        ConsoleCommandOutcome::Done { summary, output } => {
+        ConsoleCommandOutcome::Done { summary, output, .. } => {
             let is_silent = summary.is_empty() && output.is_empty();
             let summary = if is_silent { format!("Done: {}", reply.line) } else { summary.clone() };
             let mut lines = output.to_vec();

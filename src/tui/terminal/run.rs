@@ -27,7 +27,7 @@ use crate::theme::{self, Theme, ThemeName};
 use crate::update::toasts::show_toast;
 use crate::update::update;
 use kafkarium_text::{FileSizeLimit, read_utf8_file, saved_queries};
-use kafkarium_view::{ConsoleBackend, write_recording_file};
+use kafkarium_view::{ConsoleBackend, LinkSelection, write_recording_file};
 use ratatui::backend::CrosstermBackend;
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Rect, Size};
@@ -75,6 +75,8 @@ pub struct ConsoleOptions {
     pub starts_in_lesson: bool,
     /// Begin with the screen that has this name in a link.
     pub screen_name: Option<String>,
+    /// Begin with the partition and the broker that a link selects.
+    pub selection: LinkSelection,
     /// Begin at this time of a recording, in milliseconds.
     pub starts_at_ms: Option<u64>,
     /// The console quits when this becomes true.
@@ -124,6 +126,7 @@ impl Default for ConsoleOptions {
             is_picture_only: false,
             starts_in_lesson: false,
             screen_name: None,
+            selection: LinkSelection::default(),
             starts_at_ms: None,
             quit_flag: Arc::default(),
             is_presenting: false,
@@ -378,6 +381,7 @@ impl ConsoleApp {
             })
             .transpose()?;
         let saved_scores = model.learn.scores.clone();
+        driver.select_linked(backend, &options.selection);
 
         Ok(ConsoleApp {
             driver,

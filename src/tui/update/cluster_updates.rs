@@ -189,9 +189,9 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
             show_output(model, reply.line, lines);
             return vec![Cmd::Copy(summary)];
         }
-        ConsoleCommandOutcome::Done { summary, output } => {
+        ConsoleCommandOutcome::Done { summary, output, is_notice } => {
             model.toasts.retain(|old| old.title != reply.line);
-            if model.view.host.world.is_some() && is_clock_command(&reply.line) {
+            if model.view.host.world.is_some() && is_clock_command(&reply.line) && !is_notice {
                 return Vec::new();
             }
 
@@ -206,7 +206,9 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
 
             if output.is_empty() {
                 let title = if summary.is_empty() { reply.line } else { summary };
-                show_toast(model, HeadlineSeverity::Good, title, String::new());
+                let level =
+                    if is_notice { HeadlineSeverity::Notice } else { HeadlineSeverity::Good };
+                show_toast(model, level, title, String::new());
             } else {
                 show_output(model, reply.line, output);
             }

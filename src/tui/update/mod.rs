@@ -380,6 +380,9 @@ fn dispatch_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
 /// Runs a line of the console or of the cluster, and adds it to the history. An invalid command of
 /// the console stays in the palette, with its error.
 fn run_command_line(model: &mut Model, line: &str) -> Vec<Cmd> {
+    // The reply to this line may have no message that would replace the error of an earlier one.
+    model.toasts.retain(|toast| toast.level != HeadlineSeverity::Bad || toast.is_about_cluster());
+
     let line = &*redact_line(line);
     let command = match commands::parse_console_command(line) {
         Some(Err(reason)) => {

@@ -42,8 +42,10 @@ const SIM_SPEEDS: [u32; 12] =
 const MARKS_MAX: usize = 32;
 
 /// Handles a key of the clock, as soon as a simulated cluster has finished the commands before it.
+/// The key that pauses does not wait for a long command, but ends it.
 pub(crate) fn on_clock_key(model: &mut Model, key: ClockKey) -> Vec<Cmd> {
     match key {
+        ClockKey::TogglePause if model.can_end_command() => vec![Cmd::EndCommand],
         _ if model.is_waiting_for_sim() => vec![Cmd::RepeatClockKey(key)],
         ClockKey::TogglePause => toggle_pause(model),
         ClockKey::Speed { is_faster } => change_speed(model, is_faster),

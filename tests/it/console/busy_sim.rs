@@ -5,10 +5,10 @@ use crate::support::console::assert_shows;
 use crate::support::console::driven::DrivenConsole;
 use crate::support::terminal::PtyTerminal;
 use crate::support::{eventually, kafkarium_command};
-use kafkarium_command::parse_line;
-use kafkarium_player::LessonBackend;
+use kafkarium_command::{ConsoleCommandOutcome, parse_line};
+use kafkarium_player::{LessonBackend, RunLinkReplay};
 use kafkarium_sim::backend::SimConsoleBackend;
-use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::interactive::{InteractiveSim, RunLink};
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::driver::render_frame;
 use kafkarium_tui::input::KeyCode;
@@ -18,6 +18,7 @@ use kafkarium_tui::terminal::saving::BackgroundSaves;
 use kafkarium_view::{ConsoleBackend, LessonReaderAction, ViewRequest, ViewTimeMode};
 use rustix::process::Signal;
 use std::sync::mpsc::{Sender, channel};
+use std::time::Duration;
 
 type Console = DrivenConsole<SimConsoleBackend>;
 
@@ -146,6 +147,113 @@ fn the_queue_has_a_limit_and_quitting_asks_only_for_an_unwritten_file() {
 }
 
 #[test]
+fn space_ends_a_long_command_ahead_of_the_queue_and_the_reply_says_so() {
+    for (line, reply) in [
+        ("run 10h", "Ended early at T "),
+        ("wait alive = 0 --within 10h", "ended early at T "),
+        ("chaos --for 10h", "all removed"),
+    ] {
+        let mut console = open_console();
+        console.keys(" ");
+        settle(&mut console);
+        run_line(&mut console, line);
+        console.wait(1);
+        assert_shows(&screen(&console), &["COMPUTING", "Space end the command"]);
+
+        console.keys("= ");
+        settle(&mut console);
+        assert_eq!(submitted(&console), ["run", line, "speed 2"]);
+        assert_shows(&screen(&console), &["PAUSED", reply]);
+        assert!(console.driver.model.view.faults.is_empty(), "{line}");
+    }
+}
+
+/// The cluster of a link with a load, which runs long commands in slices.
+fn sliced_sim() -> InteractiveSim {
+    let link = "seed=3&do=1+topic+create+pay+--replicas+3&do=2+produce+pay+--rate+20/s";
+    let mut sim = RunLinkReplay::new(link.parse().expect("a link")).finish();
+    sim.defers_long_commands = true;
+    sim
+}
+
+/// Runs the remaining slices of a command, and returns its outcome.
+fn finish_slices(sim: &mut InteractiveSim) -> ConsoleCommandOutcome {
+    while sim.try_hold().is_err() {
+        sim.advance(Duration::ZERO);
+    }
+    sim.take_replies().pop().expect("a reply").outcome
+}
+
+#[test]
+fn a_command_in_slices_has_the_states_and_the_reply_of_one_call() {
+    for line in ["wait acked > 150", "wait alive = 0 --within 10s", "chaos --for 8s"] {
+        let mut whole = sliced_sim();
+        let expected = whole.timeline_mut().execute(parse_line(line).expect(line));
+
+        let mut sliced = sliced_sim();
+        sliced.submit_command(line);
+        assert!(sliced.try_hold().is_err(), "{line} takes more than one slice");
+        assert_eq!(finish_slices(&mut sliced), expected.into_console_outcome());
+
+        let [whole, sliced] = [whole.timeline(), sliced.timeline()];
+        assert_eq!((sliced.moment(), sliced.commands()), (whole.moment(), whole.commands()));
+        assert_eq!(sliced.world().trace.hash(), whole.world().trace.hash(), "{line}");
+    }
+}
+
+#[test]
+fn a_link_and_a_script_repeat_a_command_that_was_ended_early() {
+    for (line, succeeds) in [("wait alive = 0 --within 2h", false), ("chaos --for 2h", true)] {
+        let mut sim = sliced_sim();
+        sim.submit_command(line);
+        sim.advance(Duration::ZERO);
+        sim.end_command();
+        let outcome = finish_slices(&mut sim);
+        assert_eq!(matches!(outcome, ConsoleCommandOutcome::Done { .. }), succeeds, "{outcome:?}");
+        assert!(format!("{outcome:?}").contains("nded early at T "), "{outcome:?}");
+        sim.submit_command("kill 1");
+
+        let link = sim.run_link().and_then(|link| link.to_checked_string()).expect(line);
+        let opened = RunLinkReplay::new(link.parse().expect("a link")).finish();
+        let [ended, opened] = [sim.timeline(), opened.timeline()];
+        assert_eq!((opened.moment(), opened.commands()), (ended.moment(), ended.commands()));
+
+        // `save` has the shorter `chaos`, and only the time of the failed `wait`.
+        let history = sim.command_history().expect("a history");
+        let saved = Vec::from_iter(history.entries.iter().map(|entry| entry.command.to_string()));
+        assert_eq!(saved.len(), 3 + usize::from(succeeds), "{saved:?}");
+        assert!(!saved.concat().contains("2h"), "{saved:?}");
+    }
+}
+
+#[test]
+fn a_reply_that_changes_nothing_has_no_check_mark_and_a_command_removes_the_last_error() {
+    let mut console = DrivenConsole::new(sim_after(&["topic create pay --assignment 1:2"]));
+    let mut screen_after = |line: &str| {
+        console.driver.on_input(&mut console.backend, Msg::Line(line.to_owned()), console.now);
+        console.wait(1);
+        screenshot::to_text(&render_frame(&console.driver.model))
+    };
+
+    let set = "topic alter pay --set max.message.bytes=5000";
+    assert_shows(&screen_after(set), &["✓ pay: 1 setting changed"]);
+    for (line, reply) in [
+        (set, "pay: no change"),
+        ("topic create pay --if-not-exists", "pay exists already"),
+        ("reassign cancel", "no reassignment in progress"),
+        ("elect preferred", "no election was needed"),
+        ("produce stop", "no load runs"),
+        ("heal", "Every fault has ended"),
+    ] {
+        let screen = screen_after(line);
+        assert!(screen.contains(reply) && !screen.contains(&format!("✓ {reply}")), "{screen}");
+    }
+
+    assert_shows(&screen_after("run 30"), &["Esc dismiss"]);
+    assert!(!screen_after("run 100ms").contains("Esc dismiss"));
+}
+
+#[test]
 fn a_command_keeps_the_pause_of_a_speaker_and_ends_that_of_a_lesson() {
     for pauses in [false, true] {
         let mut backend = LessonBackend::<_, InteractiveSim>::with_base(sim_after(&[]));
@@ -210,4 +318,19 @@ fn a_command_of_hours_shows_its_time_and_ends_with_a_key_or_a_signal() {
         assert_eq!(terminal.wait_exit(), 0);
         terminal.assert_restored();
     }
+}
+
+#[test]
+fn a_reload_of_an_incident_repeats_only_the_time_that_an_ended_wait_has_taken() {
+    let link = "incident=checkout-times-out&seed=7".parse().expect("a link");
+    let mut sim = RunLinkReplay::new(link).finish();
+    sim.defers_long_commands = true;
+    sim.submit_command("wait alive = 0 --within 1h");
+    sim.end_command();
+    finish_slices(&mut sim);
+
+    let inputs = sim.incident_inputs().to_vec();
+    let link = RunLink { inputs, ..sim.run_link().expect("a link") };
+    assert!(link.to_string().contains("wait") && !link.to_string().contains("1h"), "{link}");
+    assert_eq!(RunLinkReplay::new(link).finish().timeline().moment(), sim.timeline().moment());
 }

@@ -26,7 +26,7 @@ fn phase(learner: &LessonConsole) -> Option<IncidentPhase> {
 fn run(learner: &mut LessonConsole, line: &str) -> Result<String, String> {
     learner.stage.submit_command(line);
     match learner.stage.take_replies().pop().expect("a reply").outcome {
-        ConsoleCommandOutcome::Done { summary, output } => Ok(summary + &output.join("\n")),
+        ConsoleCommandOutcome::Done { summary, output, .. } => Ok(summary + &output.join("\n")),
         ConsoleCommandOutcome::Failed { reason, .. }
         | ConsoleCommandOutcome::Incomplete { reason, .. } => Err(reason),
     }
@@ -312,7 +312,7 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
         "{}",
         screen(&mut learner)
     );
-    assert_contains(&screen(&mut learner), "press g");
+    assert_contains(&screen(&mut learner), "g start again");
     learner.press(KeyCode::Char('g'));
     incident
         .solution

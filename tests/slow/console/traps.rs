@@ -54,7 +54,7 @@ fn the_selection_waits_for_a_new_topic_until_the_user_moves_it() {
     let mut console = small_console();
     for (topic, keys) in [("late", ""), ("later", "j")] {
         let line = format!("topic create {topic}");
-        let outcome = ConsoleCommandOutcome::Done { summary: String::new(), output: Vec::new() };
+        let outcome = ConsoleCommandOutcome::done("");
         console.send(Msg::Reply(ConsoleCommandReply::new(
             SubmittedCommandId(0),
             line.clone(),

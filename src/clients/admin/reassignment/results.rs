@@ -85,8 +85,20 @@ impl Moves<'_> {
         };
         sentences.extend(elections);
         Reply::success_with_data(text, data)
+            .notice_if(self.changes_nothing())
             .with_detailed_text(sentences.join(" "))
             .with_warnings(reassigner.and_then(ReassignmentStateMachine::permanent_rates))
+    }
+
+    /// Whether the command has found nothing to move, to cancel or to elect.
+    fn changes_nothing(&self) -> bool {
+        match self {
+            Moves::Planned(_) => false,
+            Moves::Requested(moves) => moves.accepted.is_empty(),
+            Moves::Started(_, plan) | Moves::Drained(_, plan) => {
+                plan.moves.is_empty() && plan.elections.is_empty()
+            }
+        }
     }
 
     /// Whether it is a drain that has to leave a leader, or a partition that moves elsewhere.

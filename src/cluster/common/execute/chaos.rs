@@ -15,6 +15,7 @@ use super::{
     ClusterCommandHost, CommandError, CommandResult, HostQueries, HostTime, execute, try_execute,
 };
 use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{Command, Reply, parse_line};
@@ -109,70 +110,143 @@ pub(super) fn run_chaos(
     seed: Option<u64>,
     total: Duration,
 ) -> CommandResult {
-    let started_at = host.cluster_time();
-    // It is random on a live cluster. In a simulated cluster it is the same in every run.
-    let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
-    let brokers = host.node_ids();
-    let heals = host.heal_count();
-    wait_for_recovery(host, heals, seed, "the beginning")?;
+    let mut run = ChaosRun::new(host, seed, total);
+    loop {
+        if let Some(report) = run.next_fault(host)? {
+            return Ok(report);
+        }
+    }
+}
 
-    let mut injected = Vec::new();
-    // The sum of the pauses and durations so far. It ends the loop even if time is paused.
-    let mut planned = Duration::ZERO;
-    let mut last_refusal = None;
-    for (index, fault) in fault_schedule(seed, &brokers).enumerate() {
-        let ChaosFault { mut pause, inject_command, mut duration, heal_command } = fault;
-        let used = host.cluster_time().duration_since(started_at).max(planned);
-        let left = total.saturating_sub(used);
-        if pause + duration > left {
-            if !injected.is_empty() || index >= FIRST_FAULT_ATTEMPTS {
-                break;
-            }
-            // The first fault is shortened, so that there is at least one.
-            pause = pause.min(left / 4);
-            duration = duration.min(left - pause);
+/// A `chaos` between two of its faults. A host without a thread for it runs one fault at a time.
+pub struct ChaosRun {
+    seed: u64,
+    total: Duration,
+    started_at: Instant,
+    /// The count of `heal` at the start.
+    heals: u64,
+    schedule: Box<dyn Iterator<Item = ChaosFault> + Send>,
+    /// How many faults of the schedule were tried.
+    attempts: usize,
+    injected: Vec<InjectedChaosFault>,
+    /// The sum of the pauses and durations so far. It ends the run even if time is paused.
+    planned: Duration,
+    /// The least `total` into which all faults so far fit.
+    needed: Duration,
+    last_refusal: Option<String>,
+}
+
+impl ChaosRun {
+    /// A run that begins now, and lasts for `total`.
+    pub fn new(host: &mut impl ClusterCommandHost, seed: Option<u64>, total: Duration) -> ChaosRun {
+        let started_at = host.cluster_time();
+        // It is random on a live cluster. In a simulated cluster it is the same in every run.
+        let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
+        ChaosRun {
+            seed,
+            total,
+            started_at,
+            schedule: Box::new(fault_schedule(seed, &host.node_ids())),
+            heals: host.heal_count(),
+            attempts: 0,
+            injected: Vec::new(),
+            planned: Duration::ZERO,
+            needed: Duration::ZERO,
+            last_refusal: None,
+        }
+    }
+
+    /// Leaves time only for the faults so far. Returns the new duration, with which a `chaos` has
+    /// the same faults from its start.
+    pub fn shorten(&mut self) -> Duration {
+        let needed_ms = u64::try_from(self.needed.as_nanos().div_ceil(1_000_000));
+        self.total = self.total.min(Duration::from_millis(needed_ms.unwrap_or(u64::MAX)));
+        self.total
+    }
+
+    /// Injects the next fault, removes it, and waits until the cluster has recovered. Returns the
+    /// report if the run is over.
+    ///
+    /// # Errors
+    /// If the cluster does not recover, a fault cannot be removed, or none can be injected.
+    pub fn next_fault(
+        &mut self,
+        host: &mut impl ClusterCommandHost,
+    ) -> Result<Option<Reply>, CommandError> {
+        let ChaosRun { seed, heals, started_at, .. } = *self;
+        if self.attempts == 0 {
+            wait_for_recovery(host, heals, seed, "the beginning")?;
         }
 
+        let elapsed = host.cluster_time().duration_since(started_at);
+        let Some(fault) = self.take_fitting_fault(elapsed) else { return self.finish().map(Some) };
+        let ChaosFault { pause, inject_command, duration, heal_command } = fault;
         if !host.sleep_unless_healed(pause, heals) {
-            return Ok(build_report(seed, total, &injected));
+            return Ok(Some(self.report()));
         }
-        planned += pause + duration;
+        self.planned += pause + duration;
 
         let at = host.cluster_time().duration_since(started_at);
         if let Err(reason) = execute_line(host, &inject_command) {
             // The host has no disks, or another command has ended that broker.
-            last_refusal = Some(reason);
-            if injected.is_empty() {
-                planned -= duration;
+            self.last_refusal = Some(reason);
+            if self.injected.is_empty() {
+                self.planned -= duration;
             }
-            continue;
+            return Ok(None);
         }
 
         let is_interrupted = !host.sleep_unless_healed(duration, heals);
         let healed = heal_fault(host, &heal_command);
-        injected.push(InjectedChaosFault { at, line: inject_command });
+        self.injected.push(InjectedChaosFault { at, line: inject_command.clone() });
         if is_interrupted {
             // `heal` has ended the fault, so it does not matter whether its own end has failed.
-            break;
+            return Ok(Some(self.report()));
         }
 
-        let last = &injected[injected.len() - 1].line;
         healed.map_err(|reason| {
             CommandError::Failed(format!(
-                "seed {seed}: after `{last}` `{heal_command}` failed: {reason}"
+                "seed {seed}: after `{inject_command}` `{heal_command}` failed: {reason}"
             ))
         })?;
-        wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
+        wait_for_recovery(host, heals, seed, &format!("`{inject_command}`"))?;
+        Ok(None)
     }
 
-    if injected.is_empty()
-        && let Some(reason) = last_refusal
-    {
-        return Err(CommandError::Failed(format!(
-            "seed {seed}: no fault could be injected: {reason}"
-        )));
+    /// The next fault of the schedule, if it fits into the time that is left after `elapsed`.
+    fn take_fitting_fault(&mut self, elapsed: Duration) -> Option<ChaosFault> {
+        let mut fault = self.schedule.next()?;
+        let used = elapsed.max(self.planned);
+        let left = self.total.saturating_sub(used);
+        let wanted = fault.pause + fault.duration;
+        if wanted > left {
+            if !self.injected.is_empty() || self.attempts >= FIRST_FAULT_ATTEMPTS {
+                return None;
+            }
+            // The first fault is shortened, so that there is at least one.
+            fault.pause = fault.pause.min(left / 4);
+            fault.duration = fault.duration.min(left - fault.pause);
+        }
+
+        self.attempts += 1;
+        self.needed = self.needed.max(used + wanted);
+        Some(fault)
     }
-    Ok(build_report(seed, total, &injected))
+
+    /// The report of a run whose time is up.
+    fn finish(&self) -> CommandResult {
+        match &self.last_refusal {
+            Some(reason) if self.injected.is_empty() => Err(CommandError::Failed(format!(
+                "seed {}: no fault could be injected: {reason}",
+                self.seed
+            ))),
+            _ => Ok(self.report()),
+        }
+    }
+
+    fn report(&self) -> Reply {
+        build_report(self.seed, self.total, &self.injected)
+    }
 }
 
 /// Executes the line that ends a fault. `undo FAULT` is a special case, because [`execute`] does

@@ -308,6 +308,8 @@ pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult 
     let now = host.cluster_time();
     let targets: BTreeSet<FaultTarget> =
         host.with_faults(|faults| faults.active(now).map(|entry| entry.fault.target()).collect());
+    let was_healthy = targets.is_empty();
+
     let mut login_edits = Vec::new();
     for target in targets {
         match target {
@@ -341,5 +343,5 @@ pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult 
     for edit in login_edits {
         execute_edits(host, &Command::Heal, &[edit])?;
     }
-    Ok(Reply::success("Every fault has ended."))
+    Ok(Reply::success("Every fault has ended.").notice_if(was_healthy))
 }

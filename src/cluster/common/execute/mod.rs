@@ -28,6 +28,7 @@ mod wait;
 mod xray;
 
 pub use crate::status::BrokerListCommandRow;
+pub use chaos::ChaosRun;
 pub use demo::start_demo;
 pub use describe::AwaitedMetadata;
 pub use error::{CommandError, CommandResult};

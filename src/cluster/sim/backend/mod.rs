@@ -9,10 +9,10 @@
 
 mod sim_thread;
 
-use crate::interactive::InteractiveSim;
+use crate::interactive::{InteractiveSim, can_be_ended};
 use kafkarium_base::panics::catch_expected;
 use kafkarium_command::{
-    Command, CommandDoc, LineCompletion, ProduceFormInput, Reply, command_docs,
+    Command, CommandDoc, LineCompletion, ProduceFormInput, Reply, command_docs, parse_line,
 };
 use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::command_history::ClusterCommandHistory;
@@ -21,7 +21,7 @@ use kafkarium_view::{
     PredictedCommandEffect, SimProgress, SubmittedCommandId, TailId, TailUpdate, TopicSummary,
     TopicTailRequest, ViewChangeLevel, ViewRequest,
 };
-use sim_thread::{JobKind, SharedSim};
+use sim_thread::{EndSignal, JobKind, SharedSim};
 use std::sync::{Arc, MutexGuard, mpsc};
 use std::time::Duration;
 
@@ -112,10 +112,11 @@ impl SimConsoleBackend {
     fn submit(
         &self,
         line: String,
+        end_signal: Option<EndSignal>,
         run: impl FnOnce(&mut InteractiveSim, SubmittedCommandId, &str) + Send + 'static,
     ) -> SubmittedCommandId {
         let id = self.sim().next_command_id();
-        self.shared.add_job(JobKind::ConsoleCommand, move |shared| {
+        self.shared.add_job_with_signal(JobKind::ConsoleCommand, end_signal, move |shared| {
             if shared.try_with_sim(|sim| run(sim, id, &line)).is_none() {
                 shared.lock_sim().push_failure(id, &line, PANICKED_ERROR);
             }
@@ -129,8 +130,10 @@ struct SimClusterApi(Arc<SharedSim>);
 impl ClusterApi for SimClusterApi {
     fn execute(&self, command: Command) -> Reply {
         let (sender, reply) = mpsc::channel();
-        self.0.add_job(JobKind::ApiCommand, move |shared| {
-            let reply = shared.try_with_sim(|sim| sim.execute(command));
+        let signal = EndSignal::default();
+        let end_signal = can_be_ended(&command).then(|| signal.clone());
+        self.0.add_job_with_signal(JobKind::ApiCommand, end_signal, move |shared| {
+            let reply = shared.try_with_sim(|sim| sim.execute_unless(command, &|| signal.is_set()));
             shared.release_clock();
             // The receiver waits until it has the reply.
             let _ = sender.send(reply.unwrap_or_else(|| Reply::failed(PANICKED_ERROR)));
@@ -179,6 +182,10 @@ impl ConsoleBackend for SimConsoleBackend {
         self.shared.release_from_console();
     }
 
+    fn end_command(&mut self) {
+        self.shared.end_command();
+    }
+
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.sim().view(request)
     }
@@ -188,7 +195,11 @@ impl ConsoleBackend for SimConsoleBackend {
     }
 
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
-        self.submit(line.to_owned(), InteractiveSim::run_submitted_line)
+        let signal = EndSignal::default();
+        let is_long = parse_line(line).is_ok_and(|command| can_be_ended(&command));
+        self.submit(line.to_owned(), is_long.then(|| signal.clone()), move |sim, id, line| {
+            sim.run_submitted_line(id, line, &|| signal.is_set());
+        })
     }
 
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
@@ -225,7 +236,7 @@ impl ConsoleBackend for SimConsoleBackend {
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         let draft = draft.clone();
-        self.submit("produce".to_owned(), move |sim, id, _| sim.run_produce_form(id, &draft))
+        self.submit("produce".to_owned(), None, move |sim, id, _| sim.run_produce_form(id, &draft))
     }
 
     fn apply_lesson_action(&mut self, action: LessonReaderAction) {

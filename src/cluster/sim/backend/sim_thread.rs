@@ -46,17 +46,29 @@ pub(super) enum JobKind {
     ApiCommand,
 }
 
+/// Tells a job to end its command early.
+#[derive(Debug, Clone, Default)]
+pub(super) struct EndSignal(Arc<AtomicBool>);
+
+impl EndSignal {
+    pub(super) fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
 struct Job {
     kind: JobKind,
+    /// `None` if it cannot be ended.
+    end_signal: Option<EndSignal>,
     run: Box<dyn FnOnce(&SharedSim) + Send>,
 }
 
 /// What the thread is doing.
-#[derive(Clone, Copy)]
 struct Work {
     started_at: Instant,
     /// `None`: a round of events.
     job: Option<JobKind>,
+    end_signal: Option<EndSignal>,
 }
 
 /// Which thread may use the simulation, and what waits for it.
@@ -69,6 +81,14 @@ struct Schedule {
     work: Option<Work>,
     is_held_by_console: bool,
     is_stopped: bool,
+}
+
+impl Schedule {
+    /// The signal of the first command that can be ended, whether it runs or waits for its turn.
+    fn end_signal(&self) -> Option<&EndSignal> {
+        let running = self.work.as_ref().and_then(|work| work.end_signal.as_ref());
+        running.or_else(|| self.jobs.iter().find_map(|job| job.end_signal.as_ref()))
+    }
 }
 
 /// A simulation, and what its threads share.
@@ -111,8 +131,16 @@ impl SharedSim {
         Ok(shared)
     }
 
+    /// Ends a long command after its present slice.
+    pub(super) fn end_command(&self) {
+        if let Some(EndSignal(is_set)) = self.lock_schedule().end_signal() {
+            is_set.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// Ends the thread after its present work, and discards the jobs that have not begun.
     pub(super) fn stop(&self) {
+        self.end_command();
         let mut schedule = self.lock_schedule();
         schedule.is_stopped = true;
         schedule.jobs.clear();
@@ -163,12 +191,22 @@ impl SharedSim {
 
     /// Adds a job for the thread, unless that has stopped. A job of the console ends its turn.
     pub(super) fn add_job(&self, kind: JobKind, run: impl FnOnce(&SharedSim) + Send + 'static) {
+        self.add_job_with_signal(kind, None, run);
+    }
+
+    /// The same for a job that watches a signal, which [`SharedSim::end_command`] sets.
+    pub(super) fn add_job_with_signal(
+        &self,
+        kind: JobKind,
+        end_signal: Option<EndSignal>,
+        run: impl FnOnce(&SharedSim) + Send + 'static,
+    ) {
         let mut schedule = self.lock_schedule();
         if schedule.is_stopped {
             return;
         }
 
-        schedule.jobs.push_back(Job { kind, run: Box::new(run) });
+        schedule.jobs.push_back(Job { kind, end_signal, run: Box::new(run) });
         self.job_added.notify_all();
         if kind != JobKind::ApiCommand {
             schedule.console_jobs += 1;
@@ -187,16 +225,18 @@ impl SharedSim {
         self.is_console_waiting.store(true, Ordering::Relaxed);
 
         while schedule.work.is_some() || schedule.console_jobs > 0 {
-            let since = schedule.work.map_or(asked_at, |work| work.started_at.min(asked_at));
+            let since =
+                schedule.work.as_ref().map_or(asked_at, |work| work.started_at.min(asked_at));
             let elapsed = since.elapsed();
             let Some(left) = SHORT_WORK.checked_sub(elapsed) else {
                 self.is_console_waiting.store(false, Ordering::Relaxed);
-                let job = schedule.work.and_then(|work| work.job);
+                let job = schedule.work.as_ref().and_then(|work| work.job);
                 let mut jobs = schedule.jobs.iter().map(|job| job.kind).chain(job);
                 return Err(SimProgress {
                     at_ms: self.progress_ms.load(Ordering::Relaxed),
                     elapsed,
                     is_command: jobs.any(|kind| kind != JobKind::ConsoleQuery),
+                    can_be_ended: schedule.end_signal().is_some(),
                 });
             };
             let woken = self.turn_ended.wait_timeout(schedule, left);
@@ -238,7 +278,8 @@ impl SharedSim {
         while let Some(mut schedule) = self.await_turn(sleep) {
             let job = schedule.jobs.pop_front();
             let kind = job.as_ref().map(|job| job.kind);
-            schedule.work = Some(Work { started_at: Instant::now(), job: kind });
+            let end_signal = job.as_ref().and_then(|job| job.end_signal.clone());
+            schedule.work = Some(Work { started_at: Instant::now(), job: kind, end_signal });
             drop(schedule);
 
             if let Some(job) = job {

@@ -88,6 +88,16 @@ impl InteractiveSim {
         }
     }
 
+    /// Replaces the last input, a `wait` that is ended early, by the one that repeats it.
+    pub(super) fn replace_incident_wait(&mut self, shorter: Command) {
+        if self.conceals_cause()
+            && let Some((_, IncidentInput::Command(last))) = self.incident_inputs.last_mut()
+            && matches!(**last, Command::Wait { .. })
+        {
+            **last = shorter;
+        }
+    }
+
     /// Keeps an input that is about to be applied.
     pub(super) fn record_incident_input(&mut self, input: impl FnOnce() -> IncidentInput) {
         if self.conceals_cause() && self.incident_inputs.len() < INPUTS_MAX {

@@ -7,11 +7,12 @@
 //! cluster waits until real time has caught up, for at most two seconds. The same calls return the
 //! same views.
 //!
-//! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
+//! Not here: threads and real clocks (`backend`), the slices of long commands (`long_command`), and
+//! the effects of commands (`execute`).
 
 mod incident_input;
 mod lesson;
-mod long_run;
+mod long_command;
 #[cfg(test)]
 mod memory_tests;
 mod run_link;
@@ -21,18 +22,20 @@ mod tests;
 
 pub use incident_input::IncidentInput;
 pub use lesson::SimLessonDriver;
+#[cfg(not(target_family = "wasm"))]
+pub(crate) use long_command::can_be_ended;
 pub use run_link::{RunLink, RunLinkError, SimOrigin};
 
 use crate::run::timeline::execute::resolve_brokers;
 use crate::run::timeline::execute::tail::SimTailReader;
 use crate::run::timeline::{SimMoment, SimTimeline};
 use crate::run::{SimPhase, SimRun};
-use crate::world::{PredicateWatch, World};
+use crate::world::World;
 use kafkarium_base::time::Instant;
 use kafkarium_command::limits::{SIMULATED_BYTES, SIMULATED_TIME};
 use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
-    ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput,
+    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput,
     ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply, RunCommandDuration, command_docs,
     parse_line, resolve_selector,
 };
@@ -42,12 +45,14 @@ use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, ConsoleReader, LessonReaderAction,
-    NetworkMessageRow, NetworkMessagesRequest, PredictedCommandEffect, SimulationInfo,
+    NetworkMessageRow, NetworkMessagesRequest, PredictedCommandEffect, SimProgress, SimulationInfo,
     SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
     ViewRequest, ViewTimeMode,
 };
 use kafkarium_workload::job::sent_record_of;
+use long_command::{LongCommand, PendingLine, RUN_UNTIL_MAX};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,8 +66,6 @@ const AHEAD_MAX_MS: u64 = 2_000;
 const NORMAL_SPEED: u32 = 1_000;
 /// The slowest and the fastest, in thousandths of real time.
 const SPEED_RANGE: std::ops::RangeInclusive<u32> = 10..=1_000_000;
-/// The most virtual time that `run until` takes.
-const RUN_UNTIL_MAX: Duration = Duration::from_secs(60);
 /// A view updates rates and offsets after this virtual time, in milliseconds.
 const VIEW_REFRESH_MS: u64 = 50;
 /// How many of the next messages are shown, or those of how many steps.
@@ -103,10 +106,10 @@ pub struct InteractiveSim {
     http_url: Option<String>,
     /// What the run started from; `None` if a link cannot name it.
     origin: Option<SimOrigin>,
-    /// Whether `run` with a long duration advances in rounds, so that a console shows the time
-    /// passing and can pause it.
-    pub shows_long_runs: bool,
-    long_run: Option<long_run::LongRun>,
+    /// Whether a submitted `run`, `wait` or `chaos` returns after its first slice, for a host that
+    /// has no thread for it. [`InteractiveSim::advance`] then runs the others.
+    pub defers_long_commands: bool,
+    pending_line: Option<PendingLine>,
     /// Called before each command. A host in which a panic aborts keeps the command for its report.
     pub before_command: fn(&InteractiveSim, &Command),
 }
@@ -188,8 +191,8 @@ impl InteractiveSim {
             incident_inputs: Vec::new(),
             http_url: None,
             origin: None,
-            shows_long_runs: false,
-            long_run: None,
+            defers_long_commands: false,
+            pending_line: None,
             before_command: |_, _| {},
         }
     }
@@ -273,12 +276,12 @@ impl InteractiveSim {
 
     /// The same, but the round ends early when `should_end` returns true.
     pub(crate) fn advance_unless(&mut self, real: Duration, should_end: &dyn Fn() -> bool) -> bool {
+        if self.advance_pending_line(real) {
+            return self.pending_line.is_some();
+        }
+
         self.report_stopped_loads();
         self.advance_lesson_timer(real);
-
-        if self.long_run.is_some() {
-            return self.advance_long_run(should_end);
-        }
         if self.is_paused {
             return false;
         }
@@ -297,10 +300,7 @@ impl InteractiveSim {
 
         if let Some((api, route)) = breakpoints.hit {
             self.pause_at_current_time();
-            let outcome = ConsoleCommandOutcome::Done {
-                summary: format!("Stopped at {api}: {route}"),
-                output: Vec::new(),
-            };
+            let outcome = ConsoleCommandOutcome::done(format!("Stopped at {api}: {route}"));
             self.push_reply(UNSOLICITED_REPLY, &format!("break {api}"), outcome);
             return false;
         }
@@ -343,9 +343,14 @@ impl InteractiveSim {
     /// Executes a command, unless a lesson forbids it. Commands about time are handled here,
     /// queries run on a copy, and all others go to the timeline.
     pub fn execute(&mut self, command: Command) -> Reply {
+        self.execute_unless(command, &|| false)
+    }
+
+    /// Executes a command, or only begins it if it runs in slices.
+    fn begin(&mut self, command: Command) -> ControlFlow<Reply, LongCommand> {
         let command = command.redacted();
         if let Err(error) = self.admit_command_during_lesson(&command) {
-            return error;
+            return ControlFlow::Break(error);
         }
 
         (self.before_command)(self, &command);
@@ -353,7 +358,7 @@ impl InteractiveSim {
             self.record_incident_input(|| IncidentInput::Command(Box::new(command.clone())));
         }
 
-        match command {
+        ControlFlow::Break(match command {
             Command::Url { page } => {
                 match self.run_link().and_then(|link| link.to_checked_string()) {
                     Ok(link) => Reply::success(format!("{page}#{link}")),
@@ -362,9 +367,11 @@ impl InteractiveSim {
             }
             Command::Pause => self.set_paused(true),
             Command::Run { far: RunCommandDuration::Unlimited } => self.set_paused(false),
-            Command::Run { far: RunCommandDuration::For(time) } => self.run_for(time),
+            Command::Run { far: RunCommandDuration::For(time) } => {
+                return ControlFlow::Continue(self.begin_run_for(time));
+            }
             Command::Run { far: RunCommandDuration::Until(predicate) } => {
-                self.run_until(&predicate)
+                return self.begin_run_until(predicate);
             }
             Command::Step { count, message: Some(filter), .. } => {
                 self.step_messages(count, &filter)
@@ -386,11 +393,11 @@ impl InteractiveSim {
                 Reply::failed("paused: `run` continues")
             }
             command => {
-                let reply = self.timeline.execute(command);
+                let begun = self.timeline.begin_command(command);
                 self.sync_target_time();
-                reply
+                return begun.map_continue(LongCommand::OfHistory);
             }
-        }
+        })
     }
 
     /// Whether a command needs time that it does not get. A change moves a paused clock as far as
@@ -420,43 +427,6 @@ impl InteractiveSim {
         self.target_time = self.timeline.now();
         let now = self.timeline.now().as_millis();
         format!("T {}.{:03} s, step {}", now / 1_000, now % 1_000, self.timeline.step_count())
-    }
-
-    fn run_for(&mut self, time: Duration) -> Reply {
-        let end = self.timeline.now() + time;
-        let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
-        self.timeline.run_until(end, |world, _| breakpoints.poll_hit(world));
-        if let Some((api, route)) = breakpoints.hit {
-            return Reply::success(format!(
-                "Stopped at {api}: {route}. {}.",
-                self.pause_at_current_time()
-            ));
-        }
-
-        self.timeline.run_to_time(end);
-        Reply::success(format!("{}.", self.pause_at_current_time()))
-    }
-
-    fn run_until(&mut self, predicate: &ClusterPredicate) -> Reply {
-        if let Some(reason) = predicate
-            .never_holds_reason(|selector| resolve_brokers(self.timeline.world(), selector))
-        {
-            return Reply::failed(reason);
-        }
-
-        let end = self.timeline.now() + RUN_UNTIL_MAX;
-        let mut watch = PredicateWatch::new(predicate);
-        if !watch.ends_wait(self.timeline.world()) {
-            self.timeline.run_until(end, |world, _| watch.ends_wait(world));
-        }
-
-        let result = self.timeline.world().check_predicate(predicate);
-        let seen = result.observed;
-        let now = self.pause_at_current_time();
-        if result.holds {
-            return Reply::success(format!("{seen}. {now}."));
-        }
-        Reply::timed_out(format!("{predicate} is still false: {seen} ({now})"))
     }
 
     /// Goes so many events forward or back, and pauses. Fails if it cannot move at all.
@@ -632,7 +602,7 @@ impl InteractiveSim {
                     format!("The run is over. {} was broken.", violation.violation.rule)
                 }
             };
-            let outcome = ConsoleCommandOutcome::Done { summary, output: Vec::new() };
+            let outcome = ConsoleCommandOutcome::done(summary);
             self.push_reply(UNSOLICITED_REPLY, "end of the run", outcome);
         }
     }
@@ -694,12 +664,18 @@ impl InteractiveSim {
         id
     }
 
-    /// Runs a line of the console, and adds its reply. That of a long `run` follows later.
-    pub(crate) fn run_submitted_line(&mut self, id: SubmittedCommandId, line: &str) {
+    /// Runs a line of the console, and adds its reply. A long command ends early when `should_end`
+    /// returns true.
+    pub(crate) fn run_submitted_line(
+        &mut self,
+        id: SubmittedCommandId,
+        line: &str,
+        should_end: &dyn Fn() -> bool,
+    ) {
         match parse_line(line) {
-            Ok(command) if self.begin_long_run(id, line, &command) => {}
+            Ok(command) if self.defers_long_commands => self.begin_line(id, line, command),
             Ok(command) => {
-                let outcome = self.execute(command).into_console_outcome();
+                let outcome = self.execute_unless(command, should_end).into_console_outcome();
                 self.push_reply(id, line, outcome);
             }
             Err(error) => self.push_failure(id, line, &error.to_string()),
@@ -760,6 +736,14 @@ fn describe_rewind_limit(limit: SimMoment) -> String {
 }
 
 impl ConsoleBackend for InteractiveSim {
+    fn try_hold(&mut self) -> Result<(), SimProgress> {
+        self.progress().map_or(Ok(()), Err)
+    }
+
+    fn end_command(&mut self) {
+        self.end_pending_line();
+    }
+
     /// The observer's view, with what only the simulator knows: messages, values of records, the
     /// state of the run, and the lesson.
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
@@ -858,7 +842,7 @@ impl ConsoleBackend for InteractiveSim {
 
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         let id = self.next_command_id();
-        self.run_submitted_line(id, line);
+        self.run_submitted_line(id, line, &|| false);
         id
     }
 

@@ -18,8 +18,11 @@ use crate::run::timeline::{SimMoment, SimTimeline};
 use kafkarium_base::config::DEDICATED_CONTROLLERS_MAX;
 use kafkarium_base::time::Instant;
 use kafkarium_command::racks::Racks;
-use kafkarium_command::{Command, ProduceOrStopCommand, parse_line, redact_line};
+use kafkarium_command::{
+    Command, LoadControlAction, PartitionArg, ProduceOrStopCommand, parse_line, redact_line,
+};
 use kafkarium_view::lesson_model::LessonScriptAction;
+use kafkarium_view::{BrokerId, LinkSelection, PartitionName};
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
@@ -32,13 +35,15 @@ const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r10");
 const BYTES_MAX: usize = 16 << 10;
 /// The latest moment of a link, and the longest time of a command in it.
 const TIME_MAX: Duration = Duration::from_secs(3_600);
-/// The most bytes that the `produce` commands of a link write, until a minute after its end. The
-/// simulator keeps them in memory.
+/// The most bytes that the `produce` commands of a link write. The simulator keeps them in memory.
 const PRODUCED_BYTES_MAX: u128 = 128 << 20;
+/// A load that still runs at the end of a link counts for this much longer.
+const LOAD_OVERRUN: Duration = Duration::from_secs(60);
 /// What a record takes besides its value, in bytes.
 const RECORD_OVERHEAD_BYTES: u128 = 100;
 const PAGES: RangeInclusive<u64> = 1..=1_000;
 const BROKERS: RangeInclusive<u64> = 1..=9;
+const BROKER_IDS: RangeInclusive<u64> = 0..=i32::MAX as u64;
 const LOG_DIRS: RangeInclusive<u64> = 1..=8;
 
 /// The start of a run, in the terms of a link.
@@ -80,6 +85,7 @@ pub struct RunLink {
     pub inputs: Vec<(SimMoment, IncidentInput)>,
     /// The name of the screen that the front end opens; `None`: its usual one.
     pub screen: Option<String>,
+    pub selection: LinkSelection,
 }
 
 /// Why a text is not a link, or a run has none.
@@ -116,6 +122,7 @@ impl RunLink {
             until: None,
             inputs: Vec::new(),
             screen: None,
+            selection: LinkSelection::default(),
         }
     }
 
@@ -173,26 +180,15 @@ impl RunLink {
             IncidentInput::Command(command) => Some((moment, &**command)),
             IncidentInput::Action(_) | IncidentInput::Timer => None,
         });
-        let commands =
-            self.commands.iter().map(|(moment, command)| (moment, command)).chain(of_inputs);
-        let mut produced_bytes: u128 = 0;
-        for (moment, command) in commands {
-            let Command::Produce(ProduceOrStopCommand::Records(produce)) = command else {
-                continue;
-            };
-            let options = &produce.records;
-
-            let time = end.duration_since(moment.at) + Duration::from_secs(60);
-            let at_rate =
-                options.rate.map_or(1, |rate| time.as_nanos() / rate.interval().as_nanos().max(1));
-            let count = options.count.map_or(at_rate, u128::from);
-            // The text of the command has the keys, values and headers that it names.
-            let record_bytes = u128::from(options.size.map_or(0, |size| size.0))
-                + command.to_string().len() as u128
-                + RECORD_OVERHEAD_BYTES;
-            produced_bytes = produced_bytes.saturating_add(count.saturating_mul(record_bytes));
-        }
-
+        let commands: Vec<TimedCommand<'_>> = self
+            .commands
+            .iter()
+            .map(|(moment, command)| (moment, command))
+            .chain(of_inputs)
+            .collect();
+        let produced_bytes = (0..commands.len())
+            .map(|index| produced_bytes(&commands[index..], end + LOAD_OVERRUN))
+            .fold(0, u128::saturating_add);
         if produced_bytes > PRODUCED_BYTES_MAX {
             return Err(RunLinkError::TooManyRecords);
         }
@@ -206,6 +202,57 @@ impl RunLink {
             "The link is from kafkarium {other}, and this is {VERSION}: the run may differ."
         ))
     }
+}
+
+/// A command of a link, and the moment at which it was given.
+type TimedCommand<'a> = (&'a SimMoment, &'a Command);
+
+/// The most bytes that the first of these commands writes up to `end`. The later ones can stop its
+/// load, pause it, or change its rate.
+fn produced_bytes(commands: &[TimedCommand<'_>], end: Instant) -> u128 {
+    let [(started, command), later @ ..] = commands else { return 0 };
+    let Command::Produce(ProduceOrStopCommand::Records(produce)) = command else { return 0 };
+    let options = &produce.records;
+
+    // The text of the command has the keys, values and headers that it names.
+    let record_bytes = u128::from(options.size.map_or(0, |size| size.0))
+        + command.to_string().len() as u128
+        + RECORD_OVERHEAD_BYTES;
+    let Some(mut rate) = options.rate else {
+        return record_bytes.saturating_mul(options.count.map_or(1, u128::from));
+    };
+
+    let load = produce.workload_name();
+    let changes = later.iter().filter_map(|(moment, command)| match command {
+        Command::Produce(ProduceOrStopCommand::Stop { name })
+            if name.as_ref().is_none_or(|name| *name == load) =>
+        {
+            Some((moment.at, LoadControlAction::Kill))
+        }
+        Command::Produce(ProduceOrStopCommand::Control { name, action }) if *name == load => {
+            Some((moment.at, *action))
+        }
+        _ => None,
+    });
+
+    let mut count: u128 = 1;
+    let mut since = started.at;
+    let mut is_paused = false;
+    for (at, action) in changes.chain([(end, LoadControlAction::Kill)]) {
+        let time = at.max(since).duration_since(since);
+        since = since.max(at);
+        if !is_paused {
+            count += time.as_nanos() / rate.interval().as_nanos().max(1);
+        }
+
+        match action {
+            LoadControlAction::Kill => break,
+            LoadControlAction::Pause => is_paused = true,
+            LoadControlAction::Resume => is_paused = false,
+            LoadControlAction::SetRate(new) => rate = new,
+        }
+    }
+    record_bytes.saturating_mul(options.count.map_or(count, |most| count.min(most.into())))
 }
 
 impl fmt::Display for RunLink {
@@ -256,6 +303,12 @@ impl fmt::Display for RunLink {
         if let Some(moment) = self.until {
             add("at", &format_moment(moment));
         }
+        if let Some(partition) = &self.selection.partition {
+            add("partition", partition);
+        }
+        if let Some(broker) = self.selection.broker {
+            add("broker", &broker);
+        }
         if let Some(screen) = &self.screen {
             add("screen", screen);
         }
@@ -289,6 +342,12 @@ impl FromStr for RunLink {
             }
         }
         link.screen = fields.take("screen", |name| Ok(name.to_owned()))?;
+        link.selection = LinkSelection {
+            partition: fields
+                .take("partition", PartitionArg::from_str)?
+                .map(|name| PartitionName::new(&name.topic, name.partition)),
+            broker: fields.take_number("broker", BROKER_IDS)?.map(BrokerId),
+        };
 
         link.check_limits()?;
         match fields.0.into_iter().next() {
@@ -499,6 +558,7 @@ mod tests {
         for text in [
             "lesson=leader-failover&page=4",
             "faults=12&at=10&screen=groups",
+            "faults=12&partition=pay-1&broker=2&screen=partition",
             "incident=checkout-times-out&seed=7&input=5_9+choose+1&input=6_9+%3Astart+2&input=7+next&input=8+timer",
             "seed=7&brokers=5&racks=a%2Cb&log-dirs=2&do=0_0+demo&do=5.25_9114+produce+t+--value+a%26&at=8.000000001_14302",
         ] {
@@ -513,6 +573,27 @@ mod tests {
         let warning = |text: &str| text.parse::<RunLink>().expect(text).version_warning();
         assert_eq!([warning("seed=1"), warning(&RunLink::demo(1).to_string())], [None, None]);
         assert!(warning("v=99.0.0&seed=1&new=1").is_some_and(|text| text.contains("99.0.0")));
+    }
+
+    #[test]
+    fn a_load_counts_only_while_it_runs_and_at_the_rate_that_it_has() {
+        let fits = |rate: &str, later: &str| {
+            let text = format!("seed=1&do=1+produce+t+--rate+{rate}+--size+2KB&{later}&at=100");
+            match text.parse::<RunLink>() {
+                Ok(_) => true,
+                Err(RunLinkError::TooManyRecords) => false,
+                Err(error) => panic!("{text}: {error}"),
+            }
+        };
+
+        for end in ["stop", "stop+t", "t+--kill", "t+--pause"] {
+            assert!(fits("1000/s", &format!("do=2+produce+{end}")), "{end}");
+            assert!(!fits("1000/s", &format!("do=99+produce+{end}")), "{end}");
+        }
+        assert!(!fits("1000/s", "do=2+produce+stop+other"));
+        assert!(!fits("1000/s", "do=2+produce+t+--pause&do=3+produce+t+--resume"));
+        assert!(fits("1000/s", "do=2+produce+t+--set-rate+1/s"));
+        assert!(!fits("1/s", "do=2+produce+t+--set-rate+1000/s"));
     }
 
     #[test]
@@ -534,6 +615,8 @@ mod tests {
                 "at most 128 MiB",
             ),
             ("seed=1&do=heal", "write a time and a command"),
+            ("seed=1&partition=pay", "`pay` is not a partition"),
+            ("seed=1&broker=-1", "`broker=-1` in the link: write a number"),
             ("seed=1&at=-1", "write a time"),
             ("seed=1&at=1.0000000001", "write a time"),
             ("seed=1&at=3601", "one hour"),

@@ -32,16 +32,20 @@ impl PartitionCountInputs {
 
 /// A condition that is awaited in one run.
 #[derive(Debug)]
-pub struct PredicateWatch<'a> {
-    predicate: &'a ClusterPredicate,
+pub struct PredicateWatch {
+    predicate: ClusterPredicate,
     /// The inputs with which a condition that counts partitions was last false.
     false_with: Option<PartitionCountInputs>,
     log_checks: LogCheckLimiter,
 }
 
-impl PredicateWatch<'_> {
-    pub fn new(predicate: &ClusterPredicate) -> PredicateWatch<'_> {
-        PredicateWatch { predicate, false_with: None, log_checks: LogCheckLimiter::default() }
+impl PredicateWatch {
+    pub fn new(predicate: &ClusterPredicate) -> PredicateWatch {
+        PredicateWatch {
+            predicate: predicate.clone(),
+            false_with: None,
+            log_checks: LogCheckLimiter::default(),
+        }
     }
 
     /// Whether the condition holds, by the cached counts of records.
@@ -70,7 +74,7 @@ impl PredicateWatch<'_> {
         self.holds(world)
             && (self.predicate.metric_counted_in_logs().is_none()
                 || (self.log_checks.try_acquire(world.now)
-                    && world.check_predicate(self.predicate).holds))
+                    && world.check_predicate(&self.predicate).holds))
     }
 }
 

@@ -745,14 +745,13 @@ impl ConsoleBackend for FakeCluster {
             "topic list" => ConsoleCommandOutcome::Done {
                 summary: String::new(),
                 output: vec!["orders".into(), "clicks".into()],
+                is_notice: false,
             },
             "start 4" => ConsoleCommandOutcome::Failed {
                 reason: "Broker 4 is up already".into(),
                 hint: String::new(),
             },
-            _ => {
-                ConsoleCommandOutcome::Done { summary: format!("{line}: done"), output: Vec::new() }
-            }
+            _ => ConsoleCommandOutcome::done(format!("{line}: done")),
         };
         self.reply(line, outcome)
     }
@@ -843,13 +842,7 @@ impl ConsoleBackend for FakeCluster {
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         self.produced.push(draft.clone());
-        self.reply(
-            "produce",
-            ConsoleCommandOutcome::Done {
-                summary: "Sent 1 record to orders-3".into(),
-                output: Vec::new(),
-            },
-        )
+        self.reply("produce", ConsoleCommandOutcome::done("Sent 1 record to orders-3"))
     }
 
     fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {

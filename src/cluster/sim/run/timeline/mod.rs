@@ -14,8 +14,10 @@
 mod checkpoints;
 pub(crate) mod execute;
 mod intermediate;
+mod sliced_command;
 
 pub use checkpoints::SimSavepoint;
+pub(crate) use sliced_command::SlicedCommand;
 
 use crate::check::InvariantViolation;
 use crate::run::observer_feed::SimObserver;
@@ -574,6 +576,12 @@ impl SimTimeline {
             Err(reason) => return Reply::failed(reason),
         };
 
+        self.add_command(command);
+        self.replay_commands(None).expect("a command was just given")
+    }
+
+    /// Adds a command to the history at this moment, as the next one to execute.
+    fn add_command(&mut self, command: Command) {
         self.checkpoint_if_due();
         self.start_branch();
         self.commands.push(ExecutedSimCommand {
@@ -584,7 +592,6 @@ impl SimTimeline {
             opposite: None,
             end_step: self.steps,
         });
-        self.replay_commands(None).expect("a command was just given")
     }
 
     /// Discards what came after this moment, and starts a new branch. Returns false if nothing did.
@@ -687,19 +694,9 @@ impl SimTimeline {
             && step <= self.steps
             && until.is_none_or(|until| at <= until)
         {
-            let entry = self.next_command;
-            self.next_command += 1;
-
-            // Time had passed between the last step and the command.
-            self.run.world.advance_to(at.max(self.now()));
-            let now = self.now();
-            let line = command.to_string();
-            self.run.world.trace.add_line(now, format_args!("command {line}"));
-
-            self.is_in_command = true;
-            self.run.checkers.is_interactive = true;
+            let entry = self.enter_command(at, &command);
             let pinned = execute::resolve_command_brokers(self, &command);
-            let (command, ExecutedCommand { reply: done, opposite }) = match pinned {
+            let (command, executed) = match pinned {
                 Ok(pinned) => match catch_expected(|| execute::execute(self, &pinned)) {
                     Ok(done) => (pinned, done),
                     Err(panic) => return Some(self.roll_back_command(entry, &*panic)),
@@ -708,19 +705,44 @@ impl SimTimeline {
                     (command, ExecutedCommand { reply: Reply::failed(reason), opposite: None })
                 }
             };
-
-            let outcome = Some((self.now(), done.is_success()));
-            if let Some(entry) = self.commands.get_mut(entry) {
-                entry.outcome = outcome;
-                entry.command = command;
-                entry.end_step = self.steps;
-                entry.opposite = opposite;
-            }
-            reply = Some(done);
-            self.is_in_command = false;
-            self.update_observer();
+            reply = Some(self.leave_command(entry, command, executed));
         }
         reply
+    }
+
+    /// Begins the next command of the history, which was given at `at`. Returns its index.
+    fn enter_command(&mut self, at: Instant, command: &Command) -> usize {
+        let entry = self.next_command;
+        self.next_command += 1;
+
+        // Time had passed between the last step and the command.
+        self.run.world.advance_to(at.max(self.now()));
+        let now = self.now();
+        self.run.world.trace.add_line(now, format_args!("command {command}"));
+
+        self.is_in_command = true;
+        self.run.checkers.is_interactive = true;
+        entry
+    }
+
+    /// Notes in the history what a command has turned out to be, and how it has ended.
+    fn leave_command(
+        &mut self,
+        entry: usize,
+        command: Command,
+        executed: ExecutedCommand,
+    ) -> Reply {
+        let outcome = Some((self.now(), executed.reply.is_success()));
+        if let Some(entry) = self.commands.get_mut(entry) {
+            entry.outcome = outcome;
+            entry.command = command;
+            entry.end_step = self.steps;
+            entry.opposite = executed.opposite;
+        }
+
+        self.is_in_command = false;
+        self.update_observer();
+        executed.reply
     }
 
     fn record_violation(&mut self, step: u64, violation: InvariantViolation) {
