@@ -1,8 +1,8 @@
 /** Shows the page's state outside the terminal and the scene. */
 
-import { byId, onButton, setText, showButtons } from "./dom";
+import { byId, ignoreDoubleClicks, onButton, setText, showButtons } from "./dom";
 import { keyInput } from "./keyboard";
-import { LessonList, LessonPanel } from "./lessons";
+import { LessonList, LessonPanel, scrollToRestOfSlide } from "./lessons";
 import type { KeyButton, PageInput, PageState, StartChoice } from "./messages";
 import { OutputPanel } from "./output";
 
@@ -50,12 +50,18 @@ export class PageControls {
   private readonly lesson = new LessonPanel();
   private readonly output = new OutputPanel();
   private readonly list: LessonList;
+  private state: PageState | undefined;
 
   constructor(send: (input: PageInput) => void) {
     this.list = new LessonList(send);
     onButton(byId("start"), (choice) => send({ type: "start", choice: choice as StartChoice }));
     onButton(byId("keys"), (name) => send(keyInput(name)));
-    for (const id of ["lesson-keys", "answers"]) onButton(byId(id), (name) => send({ type: "lessonKey", name }));
+    onButton(byId("answers"), (name) => send({ type: "lessonKey", name }));
+    onButton(byId("lesson-keys"), (name) => {
+      if (name !== "↵" || !scrollToRestOfSlide(this.state)) send({ type: "lessonKey", name });
+    });
+    for (const id of ["start", "actions"]) ignoreDoubleClicks(byId(id));
+    byId("end-command").onclick = () => send({ type: "endCommand" });
     for (const id of ["hinted", "actions"]) onButton(byId(id), (line) => send({ type: "line", line }));
     byId("console").onclick = () => send({ type: "openScreen", name: "Cluster" });
     byId("all-lessons").onclick = () => send({ type: "openScreen", name: "Learn" });
@@ -64,6 +70,7 @@ export class PageControls {
   }
 
   show(state: PageState): void {
+    this.state = state;
     const title = state.title ?? (state.picture === "lessonList" ? "Lessons" : null);
     document.title = title === null ? this.defaultTitle : `${title} · kafkarium`;
     const { classList, dataset } = document.body;
@@ -79,6 +86,8 @@ export class PageControls {
     showScreens(state.screens);
     setText(byId("status"), state.status);
     setText(byId("reply"), state.reply ?? "");
+    byId("computing").hidden = state.computing === null;
+    setText(byId("time-reached"), state.computing === null ? "" : `COMPUTING ${state.computing}`);
     // The bars share a row.
     const changes = [this.lessonKeys.show(state.lesson?.keys ?? []), this.keys.show(state.keys)];
     if (changes.includes(true)) for (const bar of [this.lessonKeys, this.keys]) bar.fit();

@@ -26,6 +26,11 @@ export function onButton(group: HTMLElement, action: (value: string) => void): v
   });
 }
 
+/** Drops the second click of a double click in a group whose buttons change their effect after the first. */
+export function ignoreDoubleClicks(group: HTMLElement): void {
+  group.addEventListener("click", (event) => event.detail > 1 && event.stopPropagation(), { capture: true });
+}
+
 /** Returns the elements. A button stays the same element while its key is offered, so it keeps the focus. */
 export function showButtons(group: HTMLElement, buttons: KeyButton[]): HTMLButtonElement[] {
   const shown = [...group.querySelectorAll("button")];

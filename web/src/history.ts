@@ -8,7 +8,7 @@ interface HistoryEntry {
   /** A random number that the entries of one cluster share. */
   clusterId: number;
   place: string;
-  /** What the module keeps besides the address, such as the answers in a lesson and the cluster below it. */
+  /** What the module keeps besides the address, such as a lesson of the user and the cluster below it. */
   reloadState?: string;
 }
 
@@ -40,11 +40,11 @@ export function placeOf(fragment: string): string {
 
 /** Passes Back and Forward to the module. Any other address, or one that the module cannot take now, is loaded. */
 export function followHistory(send: (input: PageInput) => void, isRunning: () => boolean): void {
-  // After a reload the cluster is the same only if the address or the entry of a lesson had its commands.
+  // After a reload the cluster is the same: the address or the entry of a lesson has its commands.
   const loaded = currentEntry();
-  const hasCluster = loaded !== null && loaded.place !== FILE_PLACE;
-  const clusterId = hasCluster ? loaded.clusterId : Math.random();
-  const first: HistoryEntry = { clusterId, place: placeOf(location.hash.slice(1)), reloadState: loadReloadState() };
+  const clusterId = loaded?.clusterId ?? Math.random();
+  const place = loaded?.place === FILE_PLACE ? FILE_PLACE : placeOf(location.hash.slice(1));
+  const first: HistoryEntry = { clusterId, place, reloadState: loadReloadState() };
   ignoreRefusal(() => history.replaceState(first, ""));
 
   addEventListener("popstate", () => {

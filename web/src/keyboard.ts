@@ -1,6 +1,7 @@
 /** Decides which keys go to the console, and which stay the browser's. */
 
 import { byId } from "./dom";
+import { canScrollText, scrollText, scrollToRestOfSlide } from "./lessons";
 import type { PageInput, PageState } from "./messages";
 import { scrollOutput } from "./output";
 
@@ -27,6 +28,8 @@ const SCROLL_KEYS: Record<string, number> = {
   PageDown: 0.9,
   PageUp: -0.9,
 };
+/** The keys that show the next slide of a talk. */
+const CONTINUE_KEYS = [" ", "Enter", "ArrowRight", "PageDown"];
 /** So many presses of Tab in a row reach every pane of a screen. The next one leaves the console. */
 const PANE_MOVES_MAX = 3;
 
@@ -58,17 +61,23 @@ export class Keyboard {
     const target = event.target as HTMLElement;
     const isInTerminal = byId("terminal").contains(target);
     if (key !== "Shift") this.paneMoves = key === "Tab" && isInTerminal ? this.paneMoves + 1 : 0;
-    if (state.picture === "output" && isFreeToScroll(event) && scrollOutput(key)) return true;
+    // The focus is still in the field or on the button that has sent the command.
+    if (key === " " && state.computing !== null && !state.isModal && !isInTerminal && isOutsideFields(event)) {
+      this.send({ type: "endCommand" });
+      return true;
+    }
+    if (state.picture === "output" && isOutsideFields(event) && scrollOutput(key)) return true;
     if (!isInTerminal && isForBrowser(event, state)) return false;
     if (key === "Tab" && !state.isModal && (state.picture !== "console" || !isInTerminal)) return false;
     if (key === "Tab" && !state.isModal && this.paneMoves > PANE_MOVES_MAX) return false;
     // The arrows of a table that has the focus scroll it.
     if (target.matches(".table") && (key === "ArrowLeft" || key === "ArrowRight") && isWide(target)) return false;
+    if (CONTINUE_KEYS.includes(key) && scrollToRestOfSlide(state)) return true;
     const isReading = state.lesson?.answers.length === 0 && state.screens.some(isLearnScreen) && !state.isModal;
     const scroll = isReading && !control ? SCROLL_KEYS[key] : undefined;
     // At the end of the text, the keys of a presentation remote turn the page.
-    if (scroll !== undefined && (!key.startsWith("Page") || canScroll(byId("reading"), scroll))) {
-      byId("reading").scrollBy(0, scroll * byId("reading").clientHeight);
+    if (scroll !== undefined && (!key.startsWith("Page") || canScrollText(scroll))) {
+      scrollText(scroll);
     } else if (key === "/" && state.picture === "lessonList") {
       byId("search").focus();
     } else if (isTypedText(event)) {
@@ -84,14 +93,10 @@ export class Keyboard {
   }
 }
 
-function canScroll({ scrollTop, scrollHeight, clientHeight }: HTMLElement, direction: number): boolean {
-  return direction < 0 ? scrollTop > 0 : scrollTop + clientHeight < scrollHeight - 1;
-}
-
 const isWide = ({ scrollWidth, clientWidth }: HTMLElement) => scrollWidth > clientWidth;
 
 /** Whether a key is neither a shortcut of the browser nor an edit in a field. */
-function isFreeToScroll({ target, altKey, ctrlKey, metaKey }: KeyboardEvent): boolean {
+function isOutsideFields({ target, altKey, ctrlKey, metaKey }: KeyboardEvent): boolean {
   const isEditing = target === byId("line") ? byId<HTMLInputElement>("line").value !== "" : isInControl(target);
   return !isEditing && !altKey && !ctrlKey && !metaKey;
 }

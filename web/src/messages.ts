@@ -14,7 +14,7 @@ export interface Viewport {
 export type PageInput =
   | { type: "open"; fragment: string; seed: number; scores: string; reloadState: string }
   | ({ type: "viewport" } & Viewport)
-  | { type: "tick" | "checkLessons" | "shareLink" }
+  | { type: "tick" | "checkLessons" | "shareLink" | "endCommand" }
   | { type: "key"; name: string; control: boolean; alt: boolean; shift: boolean }
   | { type: "lessonKey" | "openScreen"; name: string }
   | { type: "text" | "paste" | "search" | "fieldSubmit"; text: string }
@@ -66,6 +66,8 @@ export interface AnswerVotes {
 export interface LessonText {
   title: string;
   size: "reader" | "presenter" | "smallPresenter";
+  isSlide: boolean;
+  isRevealed: boolean;
   paragraphs: TextParagraph[];
   answers: KeyButton[];
   votes: AnswerVotes[];
@@ -101,6 +103,7 @@ export interface PageState {
   isModal: boolean;
   field: CommandFieldMode;
   reply: string | null;
+  computing: string | null;
   keys: KeyButton[];
   screens: KeyButton[];
   status: string;

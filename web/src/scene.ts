@@ -7,6 +7,8 @@ import type { PageInput, SceneFrame, SceneTarget } from "./messages";
 const [CELL_WIDTH, CELL_HEIGHT, MARGINS] = [9, 22, 24];
 /** The drawing grows until it has this size, up to `SCALE_MAX` unless a class reads it. */
 const USUAL_SIZE = { columns: 84, rows: 17 };
+/** A class gets larger letters. With fewer columns the clients would lose their boxes. */
+const PRESENTED_COLUMNS = 70;
 const [SCALE_MIN, SCALE_MAX] = [0.9, 1.8];
 const LEAST_SIZE = { columns: 40, rows: 12 };
 
@@ -32,7 +34,9 @@ export class SceneView {
   /** The columns and rows that fit the element with readable letters. */
   measure(isPresented: boolean): { sceneColumns: number; sceneRows: number } {
     const { clientWidth, clientHeight } = byId("scene");
-    const byWidth = clientWidth / (USUAL_SIZE.columns * CELL_WIDTH + MARGINS);
+    // Half a cell more, so that rounding takes no column.
+    const columns = isPresented ? PRESENTED_COLUMNS + 0.5 : USUAL_SIZE.columns;
+    const byWidth = clientWidth / (columns * CELL_WIDTH + MARGINS);
     const byHeight = clientHeight / (USUAL_SIZE.rows * CELL_HEIGHT + MARGINS);
     const scale = Math.max(SCALE_MIN, Math.min(isPresented ? Infinity : SCALE_MAX, byWidth, byHeight));
     byId("drawing").style.setProperty("--scale", String(scale));

@@ -47,6 +47,7 @@ async function finishCommands(page: Page, place: string): Promise<void> {
   // A command that needs no time ends with any request. A click that is meant to hurry it would turn the page.
   await page.locator("#share").dispatchEvent("click");
   await button(page, "Close").click();
+  await page.locator("#reading").evaluate((text) => text.scrollTo(0, text.scrollHeight));
   if (await isRunning()) await next.dispatchEvent("click");
   await expect(next).not.toContainText("hurry");
 }
@@ -94,6 +95,8 @@ async function checkPages(page: Page, name: string): Promise<{ rows: number; mar
     const text = await page.getByRole("article").textContent();
     expect(text, place).not.toContain("The cluster differs");
     if (text?.includes(" The end ")) return seen;
+    // In a talk, the button would first scroll there.
+    await page.locator("#reading").evaluate((text) => text.scrollTo(0, text.scrollHeight));
     await lessonKey(page, "↵").dispatchEvent("click");
   }
 }

@@ -1,5 +1,5 @@
 import { expect, type Locator, type Page } from "@playwright/test";
-import { button, open, PHONE, scene, screen, test } from "./page";
+import { button, open, PHONE, runLine, scene, screen, test } from "./page";
 
 /** Answers each question with its first choice. Saves a picture of each question and of the end. */
 async function playToEnd(page: Page, press: (button: Locator) => Promise<void>): Promise<void> {
@@ -60,6 +60,30 @@ test("the first lesson is played with the mouse, and is remembered", async ({ pa
 });
 
 test("an incident is solved with the mouse", ({ page }) => solveFirstIncident(page, (button) => button.click()));
+
+test("an incident runs, and takes the right repair after a wrong one", async ({ page }) => {
+  await open(page, "incident=checkout-times-out&seed=7");
+  await expect(screen(page)).toContainText("LIVE");
+  const dead = /✕\s+(?:broker\s)?(\d)/i.exec(await screen(page).innerText())?.[1];
+  for (const answer of ["At a broker", `broker ${dead}`, new RegExp(`^Broker ${dead} is down`)]) {
+    await button(page, answer).click();
+    await button(page, "answer").click();
+  }
+  const replicate = async (replicas: number) => {
+    await runLine(page, `topic replicate orders ${replicas}`);
+    await button(page, "move them").click();
+    await button(page, "check the repair").click();
+  };
+
+  await runLine(page, `start ${dead}`);
+  await replicate(2);
+  await expect(page.getByRole("article")).toContainText("Not repaired yet.");
+  await page.reload();
+  await expect(screen(page)).toContainText("LIVE");
+  await expect(screen(page)).toContainText("HEALTHY");
+  await replicate(3);
+  await expect(button(page, "replay what happened")).toBeVisible();
+});
 
 test("a lesson follows the keys, and shows each answer and key once", async ({ page }) => {
   await open(page, "lesson=leader-failover&page=3");

@@ -79,3 +79,17 @@ for (const colorScheme of ["dark", "light"] as const) {
     }
   });
 }
+
+test("a double click kills the leader, and does not start it again", async ({ page }) => {
+  await open(page);
+  await expect(scene(page)).toHaveAccessibleName(/^The leader takes/);
+  await button(page, "Kill the leader").hover();
+  // The second click comes when the button has its next command.
+  for (const clickCount of [1, 2]) {
+    await page.mouse.down({ clickCount });
+    await page.mouse.up({ clickCount });
+    await expect(button(page, "Start broker 2 again")).toBeVisible();
+  }
+  await expect(scene(page)).toHaveAccessibleName(/^Broker 2 is dead .* broker 3 leads/);
+  expect(page.url()).not.toContain("start+2");
+});

@@ -13,7 +13,7 @@ use kafkarium_tui::screens::learn::list::{lesson_summary, section_label};
 use kafkarium_tui::screens::learn::text::{
     MonospaceRow, RenderedLesson, UNWRAPPED_WIDTH, choice_letter,
 };
-use kafkarium_tui::screens::learn::{replay_rows, step_position};
+use kafkarium_tui::screens::learn::{replay_rows, space_turns_page, step_position};
 use kafkarium_view::lesson_model::{Lesson, LessonTextSpan, Paragraph, ShownLessonPart};
 use kafkarium_view::{LessonState, LessonView};
 use ratatui::style::{Color, Modifier};
@@ -49,7 +49,7 @@ pub(crate) fn lesson_list(model: &Model) -> Vec<LessonListEntry> {
 /// The title, paragraphs and buttons of the open lesson.
 pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
     let mut text = if model.is_presenting {
-        RenderedLesson::unwrapped_for_class(lesson, &model.theme)
+        RenderedLesson::unwrapped_for_class(model, lesson)
     } else {
         RenderedLesson::unwrapped(lesson, &model.theme)
     };
@@ -94,8 +94,17 @@ pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
         );
     }
 
-    let keys = lesson_buttons(model, lesson, !answers.is_empty());
-    LessonText { title, size, paragraphs, answers, votes, commands: hinted_commands(lesson), keys }
+    LessonText {
+        title,
+        size,
+        is_slide: space_turns_page(model),
+        is_revealed: lesson.pages.last().is_some_and(|page| page.is_revealed),
+        paragraphs,
+        keys: lesson_buttons(model, lesson, !answers.is_empty()),
+        answers,
+        votes,
+        commands: hinted_commands(lesson),
+    }
 }
 
 /// The buttons of the open lesson. They keep their places from page to page: the usual ones are

@@ -68,6 +68,8 @@ pub enum PageInput {
     FieldSubmit {
         text: String,
     },
+    /// Ends the command of [`PageState::computing`].
+    EndCommand,
     /// Asks for the link to this moment. An open dialog stays.
     ShareLink,
     /// Opens a screen by its name. It closes an open dialog.
@@ -201,6 +203,8 @@ pub struct PageState {
     pub field: CommandFieldMode,
     /// The reply to a command, while no terminal shows it.
     pub reply: Option<String>,
+    /// The simulated time that a long command has reached, while it runs.
+    pub computing: Option<String>,
     /// The keys of the visible screen or dialog.
     pub keys: Vec<KeyButton>,
     /// The tabs; the visible one is pressed.
@@ -275,6 +279,11 @@ pub struct AnswerVotes {
 pub struct LessonText {
     pub title: String,
     pub size: LessonTextSize,
+    /// Whether it is a slide of a talk: `Space` continues too, and every key that continues first
+    /// scrolls to text that is cut off.
+    pub is_slide: bool,
+    /// Whether it ends with the revealed answers of a question.
+    pub is_revealed: bool,
     pub paragraphs: Vec<TextParagraph>,
     /// The answers to the open question; the chosen one is pressed.
     pub answers: Vec<KeyButton>,

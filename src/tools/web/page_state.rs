@@ -64,6 +64,7 @@ pub(crate) fn page_state(
         is_modal: !model.overlays.is_empty() || is_counting_hands(model),
         field: command_field_mode(model),
         reply: reply.map(text_of),
+        computing: model.time_reached_by_command(),
         keys,
         screens: Screen::ALL.iter().copied().map(tab).collect(),
         status: model.toasts.last().map_or_else(|| cluster_headline(&model.view).chip, text_of),
@@ -135,7 +136,8 @@ fn screen_buttons(model: &Model) -> Vec<KeyButton> {
 
     let mut buttons = Vec::new();
     if model.screen != Screen::Learn {
-        let pause = KeyButton::new("Space", pause_key_hint(&model.view));
+        let effect = if model.can_end_command() { "end it" } else { pause_key_hint(&model.view) };
+        let pause = KeyButton::new("Space", effect);
         if model.view.host.can.faults
             && let Some(key) = key_for_command("heal")
         {

@@ -1,7 +1,7 @@
 //! [`BrowserSession`]: the console, its simulated cluster and its lessons on one thread.
 //!
 //! Invariant: virtual time passes only in requests, and at most [`CATCH_UP_MAX`] of real time
-//! counts in one. So a page that sends none is paused.
+//! counts in one. So a page that sends none is paused. A long command runs one slice in each.
 //!
 //! Not here: the cells of the terminal (`screen`), the drawing (`scene`), the first screen
 //! (`start`) and the buttons (`page_state`).
@@ -12,7 +12,7 @@ use crate::messages::{
 };
 use crate::output::wide_output;
 use crate::page_state::{command_field_mode, is_counting_hands, page_state};
-use crate::reload_state::{ReloadState, record_answer};
+use crate::reload_state::{OwnLesson, ReloadState, record_answer};
 use crate::scene::scene_frame;
 use crate::screen::TerminalScreen;
 use crate::start::{self, SlowMotion};
@@ -41,8 +41,8 @@ use kafkarium_tui::screens::learn::lesson_scene_options;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
-    ConsoleBackend, LessonReaderAction, PartitionDetailRequest, PartitionName, ViewRequest,
-    ViewTimeMode,
+    ConsoleBackend, LessonReaderAction, LinkSelection, PartitionDetailRequest, PartitionName,
+    ViewRequest, ViewTimeMode,
 };
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -71,6 +71,10 @@ pub struct BrowserSession {
     opening_lesson: Option<RunLinkReplay>,
     /// The screen that the link names.
     opening_screen: Option<String>,
+    /// What the link selects.
+    opening_selection: LinkSelection,
+    /// The lesson that the user has played from its first page, before a reload or Back.
+    played_lesson: Option<String>,
     /// The predictions in the open lesson.
     answers: QuizAnswers,
     /// `Some` while the first screen is open.
@@ -90,8 +94,6 @@ pub struct BrowserSession {
     address_inputs: usize,
     /// Back or Forward is being followed: the user's cluster stays, and the history gets no entry.
     is_following_history: bool,
-    /// The last file of the user, which has no address.
-    file_lesson: Option<Arc<Lesson>>,
     /// Whether the last command came from the command field, and not from a button.
     is_command_typed: bool,
     effects: Vec<PageEffect>,
@@ -112,6 +114,8 @@ impl Default for BrowserSession {
             opening: None,
             opening_lesson: None,
             opening_screen: None,
+            opening_selection: LinkSelection::default(),
+            played_lesson: None,
             answers: QuizAnswers::new(),
             start: None,
             viewport: Viewport {
@@ -130,7 +134,6 @@ impl Default for BrowserSession {
             has_input: false,
             address_inputs: 0,
             is_following_history: false,
-            file_lesson: None,
             is_command_typed: false,
             effects: Vec::new(),
         }
@@ -142,6 +145,7 @@ impl BrowserSession {
     pub fn handle(&mut self, request: PageRequest) -> PageResponse {
         let now = Duration::from_millis(request.now_ms);
         let real = now.saturating_sub(std::mem::replace(&mut self.now, now)).min(CATCH_UP_MAX);
+        self.backend.active_sim().defers_long_commands = true;
         let is_behind = self.opening.is_none() && self.backend.active_sim().advance(real);
 
         let is_tick = matches!(request.input, PageInput::Tick);
@@ -196,8 +200,7 @@ impl BrowserSession {
                 self.effects.push(PageEffect::Report { lines: vec![checks::seed_hash(seed)] })
             }
             PageInput::History { fragment, reload_state } => {
-                self.answers = ReloadState::from_json(&reload_state).answers;
-                self.follow_history(fragment.as_deref());
+                self.follow_history(fragment.as_deref(), ReloadState::from_json(&reload_state));
             }
 
             _ if self.opening.is_some() => {}
@@ -215,14 +218,27 @@ impl BrowserSession {
             PageInput::Line { line } => self.run_line(line),
             PageInput::FieldEdit { deleted, inserted } => self.edit_field(deleted, inserted),
             PageInput::FieldSubmit { text } => self.submit_field(text),
+            PageInput::EndCommand => self.backend.end_command(),
             PageInput::ShareLink => self.share_link(),
             PageInput::OpenScreen { name } => self.switch_screen(&name),
             PageInput::Start { choice } => self.start(choice),
             PageInput::Search { text } => self.driver.model.learn.search(&text),
             PageInput::File { name, size, text } => match read_lesson(&name, size, &text) {
                 Ok(lesson) => self.open_file(Arc::new(lesson)),
-                Err(text) => self.effects.push(PageEffect::Warning { text }),
+                Err(text) => self.warn(text),
             },
+        }
+    }
+
+    fn warn(&mut self, text: impl Into<String>) {
+        self.effects.push(PageEffect::Warning { text: text.into() });
+    }
+
+    /// Ends a long command at once, before the page needs its cluster between two commands.
+    fn finish_command(&mut self) {
+        self.backend.end_command();
+        while self.backend.active_sim().progress().is_some() {
+            self.backend.active_sim().advance(Duration::ZERO);
         }
     }
 
@@ -314,6 +330,11 @@ impl BrowserSession {
     }
 
     fn share_link(&mut self) {
+        if self.driver.model.can_end_command() {
+            self.warn("There is no link while a command computes: wait for it, or end it.");
+            return;
+        }
+
         let link = self.backend.active_sim().run_link();
         let effect = match link.and_then(|link| self.with_screen(link).to_checked_string()) {
             Ok(fragment) => PageEffect::ShareLink { fragment, target: self.link_target() },
@@ -348,9 +369,9 @@ impl BrowserSession {
     }
 
     fn open_file(&mut self, lesson: Arc<Lesson>) {
+        self.finish_command();
         panic_link::set(None);
         self.set_address(String::new());
-        self.file_lesson = Some(Arc::clone(&lesson));
 
         self.driver.close_tails(&mut self.backend);
         self.backend.open_lesson(lesson, false).expect("it needs no thread");
@@ -359,7 +380,10 @@ impl BrowserSession {
     }
 
     /// Shows the lesson or the screen of an earlier address. The user's cluster stays as it is now.
-    fn follow_history(&mut self, fragment: Option<&str>) {
+    fn follow_history(&mut self, fragment: Option<&str>, state: ReloadState) {
+        self.finish_command();
+        self.answers = state.answers;
+        self.played_lesson = state.played_lesson;
         self.opening = None;
         self.opening_lesson = None;
         self.is_following_history = true;
@@ -367,11 +391,18 @@ impl BrowserSession {
         self.close_dialogs();
         self.leave_start();
 
-        match (fragment, self.file_lesson.clone()) {
-            (None, Some(lesson)) => self.open_file(lesson),
-            (None | Some(""), _) => self.return_to_cluster(START_NAME),
-            (Some(fragment), _) if is_lesson_link(fragment) => self.open_link(fragment),
-            (Some(fragment), _) => {
+        if let Some(link) = self.link_of_own_lesson(state.own_lesson) {
+            self.open_link(link);
+            return;
+        }
+
+        match fragment {
+            None | Some("") => self.return_to_cluster(START_NAME),
+            Some(fragment) if is_lesson_link(fragment) => {
+                let link = self.parse_link(fragment);
+                self.open_link(link);
+            }
+            Some(fragment) => {
                 // A run that has outgrown the limits of a link does not parse.
                 let screen = fragment.split('&').find_map(|field| field.strip_prefix("screen="));
                 self.return_to_cluster(screen.unwrap_or(Screen::Cluster.name()));
@@ -393,9 +424,7 @@ impl BrowserSession {
     fn open_screen(&mut self, name: &str) {
         self.close_dialogs();
         if !self.driver.model.open_named_screen(name) {
-            self.effects.push(PageEffect::Warning {
-                text: "The link names a screen that does not exist.".to_owned(),
-            });
+            self.warn("The link names a screen that does not exist.");
         } else if name == START_NAME && self.backend.active_sim().lesson_view().is_none() {
             self.start.get_or_insert_default();
         }
@@ -415,30 +444,63 @@ impl BrowserSession {
         self.driver.model.is_presenting = state.is_presenting;
         self.driver.model.learn.is_large = state.is_large;
         self.answers = state.answers;
-        self.open_link(fragment);
+        self.played_lesson = state.played_lesson;
 
-        if is_lesson_link(fragment) {
-            // A run that has outgrown the limits of a link does not parse.
-            let own = state.cluster.and_then(|link| link.parse().ok());
-            let cluster = own.unwrap_or_else(|| RunLink::demo(self.seed));
+        let had_lesson = state.own_lesson.is_some();
+        let link = match self.link_of_own_lesson(state.own_lesson) {
+            Some(link) => link,
+            None if had_lesson => self.link_of_own_cluster(state.cluster.as_deref()),
+            None => self.parse_link(fragment),
+        };
+        let is_lesson = link.origin.is_lesson();
+        self.open_link(link);
+
+        if is_lesson {
+            let cluster = self.link_of_own_cluster(state.cluster.as_deref());
             self.opening_lesson = self.opening.replace(RunLinkReplay::new(cluster));
         }
     }
 
+    /// The link of the lesson of the user's own that was open; `None` if there is none, or it
+    /// cannot be opened again. The page says what is lost.
+    fn link_of_own_lesson(&mut self, lesson: Option<OwnLesson>) -> Option<RunLink> {
+        let (link, warning) = match lesson?.to_link() {
+            Ok((link, warning)) => (Some(link), warning),
+            Err(warning) => (None, Some(warning)),
+        };
+        self.effects.extend(warning.map(|text| PageEffect::Warning { text }));
+        link
+    }
+
+    /// The cluster that was below a lesson, or else a demo cluster.
+    fn link_of_own_cluster(&mut self, stored: Option<&str>) -> RunLink {
+        match stored.map(str::parse) {
+            Some(Ok(link)) => link,
+            Some(Err(error)) => {
+                self.warn(format!(
+                    "Your cluster was not kept, and a new one replaces it: {error}."
+                ));
+                RunLink::demo(self.seed)
+            }
+            None => RunLink::demo(self.seed),
+        }
+    }
+
     /// Without a link, or with an invalid one, the page shows its first screen.
-    fn open_link(&mut self, fragment: &str) {
-        let link = match fragment.parse::<RunLink>() {
+    fn parse_link(&mut self, fragment: &str) -> RunLink {
+        match fragment.parse() {
             _ if fragment.is_empty() => start::link(),
             Ok(link) => link,
             Err(error) => {
-                self.effects.push(PageEffect::Warning {
-                    text: format!("The link cannot be opened: {error}."),
-                });
+                self.warn(format!("The link cannot be opened: {error}."));
                 start::link()
             }
-        };
+        }
+    }
 
+    fn open_link(&mut self, link: RunLink) {
         self.opening_screen.clone_from(&link.screen);
+        self.opening_selection.clone_from(&link.selection);
         panic_link::set(Some(link.clone()));
         self.opening = Some(RunLinkReplay::new(link).with_answers(self.answers.clone()));
     }
@@ -461,9 +523,11 @@ impl BrowserSession {
         self.effects.extend(replay.warning().map(|text| PageEffect::Warning { text }));
         let sim = replay.finish();
         self.driver.close_tails(&mut self.backend);
-        if sim.lesson_view().is_some() {
+        if let Some(view) = sim.lesson_view() {
             self.backend.open_lesson_sim(sim).expect("it needs no thread");
             self.on_cluster_switched(Screen::Learn);
+            self.driver.model.learn.has_seen_start =
+                self.played_lesson.as_ref() == Some(&view.lesson.name);
         } else {
             self.set_base_sim(sim);
             self.on_cluster_switched(Screen::Cluster);
@@ -472,6 +536,7 @@ impl BrowserSession {
         if let Some(name) = self.opening_screen.take() {
             self.open_screen(&name);
         }
+        self.driver.select_linked(&mut self.backend, &self.opening_selection);
         panic_link::follow(self.backend.active_sim());
     }
 
@@ -671,19 +736,25 @@ impl BrowserSession {
         }
     }
 
-    /// Adds the visible screen to a link, unless the link opens that anyway.
+    /// Adds the visible screen and the selection to a link, unless the link opens those anyway.
     fn with_screen(&self, link: RunLink) -> RunLink {
         let model = &self.driver.model;
         let usual = if link.origin.is_lesson() { Screen::Learn } else { Screen::Cluster };
-        let is_usual =
-            model.screen == usual && !(usual == Screen::Cluster && model.cluster.shows_scene);
         let name = if self.start.is_some() { START_NAME.to_owned() } else { model.screen_name() };
-        RunLink { screen: (!is_usual).then_some(name), ..link }
+        let is_usual = name.eq_ignore_ascii_case(usual.name());
+        RunLink { screen: (!is_usual).then_some(name), selection: model.link_selection(), ..link }
     }
 
     /// After an input, updates what a panic and a reload return to.
     fn update_links(&mut self) {
         let sim = self.backend.active_sim();
+        // How far a long command gets is not known yet, so a reload returns to its start.
+        if sim.progress().is_some() {
+            panic_link::set_time(sim.timeline().now());
+            self.has_input = true;
+            return;
+        }
+
         let inputs = sim.incident_inputs();
         let has_progress =
             std::mem::replace(&mut self.address_inputs, inputs.len()) != inputs.len();
@@ -723,22 +794,24 @@ impl BrowserSession {
     }
 
     fn update_reload_state(&mut self) {
-        let mut cluster = None;
-        match self.backend.active_sim().lesson_view() {
-            Some(lesson) => {
-                record_answer(&mut self.answers, &lesson);
-                cluster = address_link(self.backend.base_sim()).map(|link| link.to_string());
+        let model = &self.driver.model;
+        let mut state = ReloadState {
+            is_presenting: model.is_presenting,
+            is_large: model.learn.is_large,
+            ..ReloadState::default()
+        };
+
+        let sim = self.backend.active_sim();
+        match sim.lesson_view().zip(sim.lesson_page()) {
+            Some((view, page)) => {
+                record_answer(&mut self.answers, &view);
+                state.answers = self.answers.clone();
+                state.own_lesson = OwnLesson::of(&view.lesson, page);
+                state.played_lesson = model.learn.has_seen_start.then(|| view.lesson.name.clone());
+                state.cluster = address_link(self.backend.base_sim()).map(|link| link.to_string());
             }
             None => self.answers.clear(),
         }
-
-        let model = &self.driver.model;
-        let state = ReloadState {
-            cluster,
-            answers: self.answers.clone(),
-            is_presenting: model.is_presenting,
-            is_large: model.learn.is_large,
-        };
         self.effects.push(PageEffect::ReloadState { json: state.to_json() });
     }
 

@@ -247,7 +247,7 @@ fn the_list_of_lessons_follows_the_search_and_the_keys() {
 
 #[test]
 #[ignore = "slow"]
-fn a_class_reads_a_reply_only_below_its_command() {
+fn a_class_sees_the_commands_without_the_replies_that_only_confirm_them() {
     let mut page = TestPage::open("lesson=one-to-four-consumers&page=4", false);
     let margins = |page: &TestPage| {
         let paragraphs = page.state.lesson.iter().flat_map(|lesson| &lesson.paragraphs);
@@ -256,7 +256,7 @@ fn a_class_reads_a_reply_only_below_its_command() {
     assert_eq!(margins(&page), ["$ ", "  "].repeat(3));
 
     page.press_lesson_key("P");
-    assert_eq!(margins(&page), [""; 0], "{}", page.lesson_text());
+    assert_eq!(margins(&page), ["$ "; 3], "{}", page.lesson_text());
     assert!(page.lesson_text().contains("First Ben joins"));
 }
 
@@ -378,6 +378,37 @@ fn a_reload_in_a_lesson_keeps_the_score_presenter_mode_and_the_cluster_of_the_us
     assert_eq!(page.state.lesson.as_ref().map(|text| text.size), Some(LessonTextSize::Presenter));
     page.press_lesson_key("Esc");
     assert!(page.address().contains("create+mine"), "{}", page.address());
+}
+
+#[test]
+fn a_long_command_takes_keys_and_ends_with_space() {
+    for line in ["run 1h", "wait alive = 0 --within 1h", "chaos --for 2h"] {
+        let mut page = TestPage::open("seed=1&do=1+topic+create+orders", false);
+        page.run_line(line);
+        let first = page.state.computing.clone().expect(line);
+        page.run_until(|page| page.state.computing.as_ref() != Some(&first));
+        page.send(json!({ "type": "text", "text": "?" }));
+        assert!(page.state.is_modal && page.screen().contains("COMPUTING"), "{}", page.screen());
+
+        page.press_lesson_key("Space");
+        page.run_until(|page| page.state.computing.is_none());
+        assert!(page.screen().contains("nded early at T "), "{}", page.screen());
+        let reloaded = page.reload();
+        assert!(!reloaded.last_warning().contains("cannot be opened"), "{}", page.address());
+    }
+}
+
+#[test]
+fn a_reload_says_what_it_cannot_keep() {
+    let mut page = TestPage::open("seed=1", false);
+    let text = "Mine.\n\n```kafkarium\nconfig alter broker 1 --set ssl.key.password=secret\n```\n";
+    page.send(json!({ "type": "file", "name": "mine.md", "size": text.len(), "text": text }));
+    assert!(page.lesson_text().contains("Mine.") && !page.reload_state().contains("secret"));
+    assert!(page.reload().last_warning().contains("mine.md has a password"));
+
+    let state = json!({ "cluster": "seed=1&at=4000" }).to_string();
+    let page = TestPage::load("lesson=leader-failover", &state, false);
+    assert!(page.last_warning().starts_with("Your cluster was not kept"));
 }
 
 #[test]

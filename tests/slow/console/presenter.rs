@@ -1,15 +1,19 @@
 //! A lesson for an audience: its whole text, the keys of a remote, and clicks.
 
 use crate::support::console::lesson::LessonConsole;
+use crate::support::{on_all_cores, sample};
 use font8x8::{BASIC_FONTS, UnicodeFonts};
 use kafkarium_tui::input::{
     KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
 };
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
+use kafkarium_tui::screens::learn::text::RenderedLesson;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::LessonState;
+use kafkarium_view::lesson_model::{LessonSceneElement, LessonScriptLine};
+use std::sync::Arc;
 
 /// Whether the screen has the four rows of a word in large letters.
 fn has_large_word(screen: &str, word: &str) -> bool {
@@ -87,4 +91,73 @@ fn a_reader_sees_no_line_that_only_waits_or_checks() {
         ["$ wait", "$ run", "$ expect", "$ !"].into_iter().find(|line| screens.contains(line)),
         None
     );
+}
+
+#[test]
+fn space_turns_the_pages_of_a_talk_and_is_the_clock_again_after_t() {
+    let open = || {
+        let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 120, 36);
+        reader.model.is_presenting = true;
+        reader
+    };
+    let [mut by_space, mut by_page_down] = [open(), open()];
+    for _ in 0..8 {
+        by_space.press(KeyCode::Char(' '));
+        by_page_down.press(KeyCode::PageDown);
+        assert_eq!(by_space.text(), by_page_down.text());
+    }
+
+    let mut speaker = open();
+    speaker.press(KeyCode::Char('t'));
+    speaker.press(KeyCode::Char(' '));
+    assert!(
+        !speaker.stage.is_paused() && !speaker.model.view.lesson.iter().any(|one| one.can_go_back)
+    );
+}
+
+#[test]
+fn a_class_sees_every_command_and_no_colon_leads_nowhere() {
+    let named = ["unclean-election", "leaders-pile-up"].map(kafkarium_lessons::lesson);
+    let mut lessons = sample(kafkarium_lessons::lessons(), 15);
+    lessons.extend(named.into_iter().flatten());
+
+    on_all_cores(&lessons, |lesson| {
+        let mut reader = LessonConsole::with_lesson(Arc::clone(lesson), ThemeName::Dark, 120, 36);
+        reader.model.is_presenting = true;
+
+        let [mut in_terminal, mut in_page] = [String::new(), String::new()];
+        loop {
+            in_terminal += &reader.text();
+            let view = reader.model.view.lesson.as_ref().expect("a lesson");
+            let rows = RenderedLesson::unwrapped_for_class(&reader.model, view).rows;
+            in_page.extend(rows.iter().flatten().map(|(text, _)| &**text));
+            if !reader.turn_page() {
+                break;
+            }
+        }
+
+        // A terminal wraps a long command.
+        let in_terminal = in_terminal.split_whitespace().collect::<Vec<_>>().join(" ");
+        for command in lesson.command_lines().filter_map(LessonScriptLine::typed_command) {
+            let shown = format!("$ {command}");
+            assert!(in_page.contains(&shown), "{}: {command}", lesson.name);
+            assert!(in_terminal.contains(&shown), "{}: {command}", lesson.name);
+        }
+    });
+
+    for lesson in kafkarium_lessons::lessons() {
+        for scene in &lesson.scenes {
+            for (index, part) in scene.parts.iter().enumerate() {
+                let LessonSceneElement::Text(paragraph) = part else { continue };
+                let leads_on = match scene.parts.get(index + 1) {
+                    Some(LessonSceneElement::Commands(block)) => {
+                        block.lines.iter().any(|line| line.typed_command().is_some())
+                    }
+                    next => next.is_some(),
+                };
+                let text = paragraph.text();
+                assert!(leads_on || !text.ends_with(':'), "{}: {text}", lesson.name);
+            }
+        }
+    }
 }

@@ -38,7 +38,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_hint(3, "i", |model| incident_hint(model, "hint")),
     help_only_binding("g", "start again")
         .with_requirement(Simulation)
-        .with_hint(7, "g", |model| incident_hint(model, "start again")),
+        .with_hint(4, "g", |model| incident_hint(model, "start again")),
     help_only_binding("1 – 8", "other screens; 9 returns")
         .with_hint(6, "1–8", |model| hint_if_lesson_open(model, |_| "look around")),
     key_binding("t", "try it yourself", update::toggle_free_play)
@@ -48,6 +48,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_hint(5, "/", |model| if model.view.lesson.is_some() { "" } else { "search" }),
     help_only_binding("P", "presenter mode, for a class")
         .with_hint(8, "P", |model| hint_if_lesson_open(model, |_| "presenter")),
+    help_only_binding("Space", "continue, in presenter mode").handled_by_screen(),
     help_only_binding("#", "count hands").handled_by_screen(),
     help_only_binding("Ctrl-↑ Ctrl-↓", "text size").handled_by_screen(),
     KILL.with_unlisted_action(|model| run_if_lesson_open(model, changes::kill_selected_broker)),
@@ -79,7 +80,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     }),
     help_only_binding("K R S O X x", "inject faults, after t").with_requirement(Simulation),
     hint_only_binding("Space", 5, |model| {
-        if model.view.host.world.is_some() {
+        if model.view.host.world.is_some() && !update::space_turns_page(model) {
             hint_if_lesson_open(model, |lesson| {
                 let can_run =
                     lesson.is_hands_on() || matches!(lesson.state, LessonState::Running(_));
@@ -134,13 +135,13 @@ fn enter_hint(model: &Model) -> &'static str {
         LessonState::Running(_) if lesson.conceals_cause() => "",
         LessonState::Waiting if lesson.conceals_cause() => "check the repair",
         LessonState::Waiting if lesson.incident.is_some() => "replay what happened",
+        LessonState::Finished if !update::continues_after(model, lesson) => "",
         LessonState::Finished if lesson.incident.is_some() => "next incident",
         LessonState::Asking => "show the answer",
         LessonState::Running(_) => label_if(model.view.host.world.is_some(), "hurry"),
         LessonState::Finished => match LessonSequel::of(model, lesson) {
-            LessonSequel::EndOfCourse => "",
             LessonSequel::Nothing if model.learn.next_title.is_none() => "all lessons",
-            LessonSequel::Nothing | LessonSequel::Lesson(_) => "next lesson",
+            _ => "next lesson",
         },
         LessonState::Waiting => "continue",
     }

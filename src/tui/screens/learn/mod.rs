@@ -22,6 +22,7 @@ pub use page::{PageText, is_echo};
 pub use picture::{lesson_picture_svg, lesson_scene_options, screen_for_focus};
 pub use state::{LearnScreen, LessonScores};
 pub use steps::step_position;
+pub use update::space_turns_page;
 pub use view::replay_rows;
 
 pub(crate) use layout::is_presented;

@@ -210,6 +210,15 @@ pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
     !(is_spelled_out || reads || line.must_fail)
 }
 
+/// Leaves of each echo only its command.
+pub(super) fn remove_echoed_replies(lesson: &LessonView, pages: &mut [LessonPage]) {
+    for page in pages.iter_mut().filter(|page| is_echo(lesson, page)) {
+        if let ShownLessonPart::Command { output, .. } = &mut page.part {
+            output.clear();
+        }
+    }
+}
+
 /// The index of the first thing that the lesson has shown since its last pause.
 fn page_start(lesson: &LessonView) -> usize {
     let pages = &lesson.pages;
@@ -326,10 +335,8 @@ impl Paginator {
     ) -> Vec<Vec<PageRow>> {
         let Paginator { lesson, layout, theme, sequel, .. } = self;
         let mut pages: Vec<LessonPage> = introduction.into_iter().chain(new).cloned().collect();
-        for page in pages.iter_mut().filter(|page| !has_replies && is_echo(lesson, page)) {
-            if let ShownLessonPart::Command { output, .. } = &mut page.part {
-                output.clear();
-            }
+        if !has_replies {
+            remove_echoed_replies(lesson, &mut pages);
         }
 
         let mut text = RenderedLesson::of_pages(lesson, &pages, *sequel, theme, layout.text.width);

@@ -10,6 +10,7 @@ use super::page::PageText;
 use super::picture::draw_picture;
 use super::steps::step_position;
 use super::text::choice_keys;
+use super::update::continues_after;
 use super::view::{draw_title, step_title};
 use crate::key_binding::label_if;
 use crate::layout::ScreenLayout;
@@ -140,8 +141,6 @@ fn draw_key_hints(
     area: Rect,
 ) {
     let next = model.learn.next_title.as_ref().map(|title| format!("next: {title}"));
-    let course_continues =
-        model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
     let forward = match (&lesson.state, &next) {
         // Real brokers cannot be hurried.
         (LessonState::Running(_), _) => label_if(model.view.host.world.is_some(), "continue"),
@@ -149,7 +148,7 @@ fn draw_key_hints(
         (LessonState::Waiting, _) => "continue",
         (LessonState::Asking, _) => "show the answer",
         (LessonState::Finished, Some(next)) => next,
-        (LessonState::Finished, None) => label_if(course_continues, "continue"),
+        (LessonState::Finished, None) => label_if(continues_after(model, lesson), "continue"),
         (LessonState::Broken(_), _) => "",
     };
     let back = label_if(lesson.can_go_back || page.part > 0, "back");
@@ -174,6 +173,9 @@ fn draw_key_hints(
             ("Ctrl-↑ Ctrl-↓", "bigger, smaller"),
         ],
     };
+    if model.can_end_command() {
+        keys.insert(0, ("Space", "end the command"));
+    }
     keys.retain(|(_, label)| !label.is_empty());
 
     pen.draw_keys(area.x + 1, area.bottom() - 1, area.width - 1, &keys);

@@ -24,6 +24,7 @@ impl LessonSequel {
                 let next = course.get(index + 1).and_then(|name| kafkarium_lessons::lesson(name));
                 next.map_or(LessonSequel::EndOfCourse, |next| LessonSequel::Lesson(next))
             }
+            _ if model.is_presenting => LessonSequel::Nothing,
             _ => LessonSequel::in_list(lesson),
         }
     }

@@ -21,6 +21,8 @@ pub struct LearnScreen {
     pub list: ListCursor,
     /// The finished lessons, with the number of right predictions and of all.
     pub scores: LessonScores,
+    /// Whether the reader has been on the first page of the open lesson, so that its score counts.
+    pub has_seen_start: bool,
     /// The index of the visible part of a page. One that is too high means the last part.
     pub part: usize,
     /// The parts of the page that was shown last.
@@ -89,6 +91,7 @@ impl LearnScreen {
 
     /// Another lesson starts, or this one again: its text is new.
     pub(crate) fn reset_lesson_state(&mut self) {
+        self.has_seen_start = false;
         self.focus = None;
         self.incident = None;
         self.votes = QuizVotes::default();

@@ -3,10 +3,11 @@
 //! Invariants: a pure function of the lesson, the theme and the width, so that drawing and
 //! scrolling agree on page breaks.
 
-use super::page::is_echo;
+use super::page::remove_echoed_replies;
 use super::sequel::LessonSequel;
 use super::steps::visible_pages;
 use crate::glyphs;
+use crate::model::Model;
 use crate::pen::{StyledText, split_to_width, styled, width};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::{self, StyledLine};
@@ -93,15 +94,15 @@ impl RenderedLesson {
         RenderedLesson::of_pages(lesson, visible_pages(lesson), sequel, theme, UNWRAPPED_WIDTH)
     }
 
-    /// The same for a class: without the commands whose replies only confirm them, unless the
-    /// lesson consists of nothing else.
-    pub fn unwrapped_for_class(lesson: &LessonView, theme: &Theme) -> RenderedLesson {
+    /// The same for a class: without the replies that only confirm their commands, unless the
+    /// lesson consists of nothing else. The commands stay, because sentences introduce them.
+    pub fn unwrapped_for_class(model: &Model, lesson: &LessonView) -> RenderedLesson {
         let mut pages = visible_pages(lesson).to_vec();
         if lesson.lesson.prose().next().is_some() {
-            pages.retain(|page| !is_echo(lesson, page));
+            remove_echoed_replies(lesson, &mut pages);
         }
-        let sequel = LessonSequel::in_list(lesson);
-        RenderedLesson::of_pages(lesson, &pages, sequel, theme, UNWRAPPED_WIDTH)
+        let sequel = LessonSequel::of(model, lesson);
+        RenderedLesson::of_pages(lesson, &pages, sequel, &model.theme, UNWRAPPED_WIDTH)
     }
 
     /// The rows of some pages, and of the lesson's state.

@@ -48,6 +48,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
             model.learn.is_large = Some(key.code == KeyCode::Up);
             Some(Vec::new())
         }
+        KeyCode::Char(' ') if space_turns_page(model) => Some(open_or_advance_lesson(model)),
         KeyCode::Char(letter @ ('h' | 'l')) if !is_control && selects_brokers(model) => {
             Some(changes::select_adjacent_broker(model, letter == 'l'))
         }
@@ -58,6 +59,16 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
         }
         _ => None,
     }
+}
+
+/// Whether `Space` is the key for the next slide. It stays the key of the clock in an incident,
+/// after `t`, and for a command that it can end.
+pub fn space_turns_page(model: &Model) -> bool {
+    let is_slide = |lesson: &LessonView| lesson.incident.is_none() && !lesson.allows_experiments;
+    model.is_presenting
+        && model.screen == Screen::Learn
+        && model.view.lesson.as_ref().is_some_and(is_slide)
+        && !model.can_end_command()
 }
 
 /// Whether the learner has pressed `t`, so that keys act on a broker of the picture. In a web page,
@@ -188,14 +199,29 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     if lesson.state == LessonState::Finished && !lesson.is_away {
-        return continue_after_lesson(model, &lesson.lesson.name);
+        return continue_after_lesson(model, lesson);
     }
     vec![Cmd::Lesson(LessonReaderAction::Next)]
 }
 
-/// Goes on after the last page of the lesson with this name: to the next one of the course, of the
-/// console's caller, or of the list.
-fn continue_after_lesson(model: &mut Model, finished: &str) -> Vec<Cmd> {
+/// Whether the key that continues has an effect on the last page of a lesson. One key too many must
+/// not end a talk or a course.
+pub(super) fn continues_after(model: &Model, finished: &LessonView) -> bool {
+    let course = &model.learn.course;
+    match course.iter().position(|name| *name == finished.lesson.name) {
+        Some(index) => index + 1 < course.len(),
+        None => model.learn.next_title.is_some() || !model.is_presenting,
+    }
+}
+
+/// Goes on after the last page of a lesson: to the next one of the course, of the console's caller,
+/// or of the list.
+fn continue_after_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
+    if !continues_after(model, lesson) {
+        return Vec::new();
+    }
+
+    let finished = &lesson.lesson.name;
     let course = &model.learn.course;
     if let Some(index) = course.iter().position(|name| name == finished) {
         let next = course.get(index + 1).and_then(|name| kafkarium_lessons::lesson(name));
@@ -205,11 +231,6 @@ fn continue_after_lesson(model: &mut Model, finished: &str) -> Vec<Cmd> {
     if model.learn.next_title.is_some() {
         return vec![Cmd::Quit];
     }
-    // One key too many must not end a talk.
-    if model.is_presenting {
-        return Vec::new();
-    }
-
     match next_lesson(finished) {
         Some(next) => open_lesson(model, next),
         None => vec![Cmd::Lesson(LessonReaderAction::Leave)],
@@ -382,7 +403,15 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     {
         model.screen = Screen::Learn;
     }
-    if lesson.state == LessonState::Finished || lesson.incident >= Some(IncidentPhase::Solved) {
+
+    // A link can open any page. The reader has then not played the lesson, and has no score.
+    model.learn.has_seen_start |= match lesson.incident {
+        Some(phase) => phase.conceals_cause(),
+        None => !lesson.can_go_back,
+    };
+    let is_over =
+        lesson.state == LessonState::Finished || lesson.incident >= Some(IncidentPhase::Solved);
+    if is_over && model.learn.has_seen_start {
         model.learn.scores.insert(lesson.lesson.name.as_str().into(), lesson.score);
     }
 
