@@ -390,7 +390,8 @@ fn a_long_command_takes_keys_and_ends_with_space() {
         page.send(json!({ "type": "text", "text": "?" }));
         assert!(page.state.is_modal && page.screen().contains("COMPUTING"), "{}", page.screen());
 
-        page.press_lesson_key("Space");
+        page.send(json!({ "type": "openScreen", "name": "Cluster" }));
+        page.send(json!({ "type": "text", "text": " " }));
         page.run_until(|page| page.state.computing.is_none());
         assert!(page.screen().contains("nded early at T "), "{}", page.screen());
         let reloaded = page.reload();

@@ -111,8 +111,11 @@ impl<'a> EventLine<'a> {
             role @ (ColorRole::Dead | ColorRole::Lag) => role,
             _ => ColorRole::Text,
         };
-        let text = join_fitting(&texts, available);
-        let text = shorten_before_figures(event.kind, text, available.max(TEXT_CELLS_MIN));
+        let mut text = join_fitting(&texts, available);
+        let figures_at = start_of_figures(event.kind, &text);
+        if figures_at.is_some() || !notes.is_empty() {
+            text = shorten_before(&text, figures_at, available.max(TEXT_CELLS_MIN));
+        }
         vec![time, styled(text, theme.fg(role)), styled(notes, dim)]
     }
 }
@@ -135,17 +138,17 @@ fn describe(view: &ClusterView, event: &TimelineEvent) -> String {
     }
 }
 
-/// Shortens a text to `cells`. An outage keeps the duration at its end, and a loss its offsets.
-fn shorten_before_figures(kind: TimelineEventKind, text: String, cells: u16) -> String {
-    if width(&text) <= cells {
-        return text;
-    }
-
-    let figures_at = match kind {
+/// Where the duration begins with which the text of an outage ends, or the offsets of a loss.
+fn start_of_figures(kind: TimelineEventKind, text: &str) -> Option<usize> {
+    match kind {
         TimelineEventKind::WritesUnavailable => text.rfind(" for "),
         TimelineEventKind::RecordsLost => text.rfind(" offset"),
         _ => None,
-    };
+    }
+}
+
+/// Shortens a text to `cells`, by the words before its figures.
+fn shorten_before(text: &str, figures_at: Option<usize>, cells: u16) -> String {
     let (words, figures) = text.split_at(figures_at.unwrap_or(text.len()));
     let room = cells.saturating_sub(width(figures)).max(TEXT_CELLS_MIN / 2);
     format!("{}{figures}", truncate_at_word_boundary(words, room))
@@ -448,8 +451,8 @@ mod tests {
             "orders-0 accepted no writes with … for 574 ms",
             "17 acknowledged records lost … offsets 40 to 56",
         ];
-        assert_eq!(texts(&view, 61, 3, None), expected);
-        assert!(texts(&view, 80, 2, None).iter().all(|line| !line.contains('…')));
+        assert_eq!(texts(&view, 71, 3, None), expected);
+        assert!(texts(&view, 99, 3, None).iter().all(|line| !line.contains('…')));
     }
 
     #[test]
