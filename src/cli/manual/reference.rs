@@ -45,8 +45,7 @@ The envelope has the fields `ok`, `text`, `data` and `exit_code`. A degraded clu
 `status`, so `ok` is true, and `data.health` is `degraded`.
 
 Through the control socket, commands that move partitions return at once, and the cluster finishes
-the moves. `kafkarium ctl produce stop` stops all loads, whereas `kafkarium produce stop` writes to a
-topic with the name `stop`.
+the moves.
 ";
 
 /// The ways to name brokers.

@@ -8,7 +8,7 @@
 
 use super::consume_output::RecordOutput;
 use super::format::{PrintedRecordField, write_record_text};
-use super::shared_verb::SharedVerb;
+use super::shared_verb::{SharedVerb, ShellOptions};
 use crate::cli::common::output::{self, OutputFormat};
 use crate::cli::common::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
 use crate::cli::common::runtime::new_runtime;
@@ -25,6 +25,7 @@ use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::member::GroupMemberClientEvent;
 use kafkarium_command::positions::ConsumeEndPosition;
+use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::unescape;
 use kafkarium_command::{
     Command, ConsumeCommand, ConsumeOptions, DisplayRecord, Entrance, GroupMembershipArgs,
@@ -33,8 +34,9 @@ use kafkarium_command::{
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::{KeyOrValue, TopicSchemas, wire};
+use kafkarium_tasks::filtering::to_filtered_record;
 use kafkarium_tasks::jobs::{ConsumeDriver, connect_consume, step_consume};
-use kafkarium_tasks::{record_to_json, to_decoded_record};
+use kafkarium_tasks::record_to_json;
 use kafkarium_workload::job::{ConsumeJob, ConsumeJobOptions, JobFailure, JobOutcome, RecordSink};
 use std::io::{self, IsTerminal};
 use std::ops::ControlFlow;
@@ -64,6 +66,10 @@ pub(crate) struct ConsumeOutputOptions {
     /// The format of the records; `produce --format json` reads json
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
+}
+
+impl ShellOptions for ConsumeOutputOptions {
+    const NEEDS_TOPIC_OPTION: bool = false;
 }
 
 impl ConsumeArgs {
@@ -260,7 +266,7 @@ fn collect_warnings(job: &ConsumeJob<RecordPrinter>) -> Vec<String> {
         ));
     }
     if job.sink.has_decoded {
-        let warning = "the records are decoded, so `produce` would restore them as text: for an \
+        let warning = "the records are decoded, so this output lacks their bytes: for an \
                        exact dump, use --schema-registry none and no schema file";
         warnings.push(warning.to_owned());
     }
@@ -410,7 +416,16 @@ impl RecordSink for RecordPrinter {
         self.end_on_error(flushed)
     }
 
-    fn decode(&self, record: &ConsumerRecord) -> DisplayRecord {
-        to_decoded_record(record, self.schemas.as_deref())
+    fn decode(
+        &self,
+        read: &ConsumerRecord,
+        filter: &RecordFilter,
+    ) -> Result<DisplayRecord, String> {
+        to_filtered_record(read, filter, self.schemas.as_deref()).map_err(|error| error.to_string())
+    }
+
+    fn require_schemas(&self, read: &ConsumerRecord) -> Result<(), String> {
+        let Some(schemas) = &self.schemas else { return Ok(()) };
+        schemas.require_schemas(read, &KeyOrValue::BOTH).map_err(|error| error.to_string())
     }
 }

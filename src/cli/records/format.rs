@@ -7,6 +7,7 @@
 //!
 //! Not here: tables (`csv_input`), encodings (`input`), sending and fetching.
 
+use super::produce_guards::RecordGuards;
 use crate::cli::common::input;
 use bytes::{Buf, Bytes};
 use clap::ValueEnum;
@@ -74,6 +75,10 @@ pub(crate) struct InputRecordParser {
     /// How many bytes a batch of the topic may have (`max.message.bytes`), where records are sent
     /// as they are.
     pub bytes_max: Option<usize>,
+    /// The checks that refuse a valid record because of its topic.
+    pub guards: RecordGuards,
+    /// The records are only checked, and read again later. So nothing is printed about them.
+    pub is_trial: bool,
 }
 
 /// Schemas for the keys and the values of records, where they have some.
@@ -86,6 +91,12 @@ pub(crate) struct KeyValueSerializers {
 }
 
 impl KeyValueSerializers {
+    /// Those of value and key that have no schema.
+    pub(super) fn plain_parts(&self) -> impl Iterator<Item = KeyOrValue> {
+        let parts = [(KeyOrValue::Value, &self.value), (KeyOrValue::Key, &self.key)];
+        parts.into_iter().filter(|(_, schema)| schema.is_none()).map(|(part, _)| part)
+    }
+
     /// Encodes the key and the value with their schemas.
     ///
     /// # Errors
@@ -116,22 +127,33 @@ impl InputRecordParser {
         timestamp_ms: i64,
     ) -> Result<OutgoingRecord, String> {
         let mut record = self.template.without_value(number, timestamp_ms);
-        match self.format {
+        let hex_parts = match self.format {
             ProduceInputFormat::Json => parse_json_line(&line, &mut record)?,
             ProduceInputFormat::Text | ProduceInputFormat::Csv => {
-                self.parse_text_line(line, &mut record)?
+                self.parse_text_line(line, &mut record)?;
+                Vec::new()
             }
-        }
-        self.encode(&mut record)?;
+        };
+        self.encode(&mut record, &hex_parts)?;
         Ok(record)
     }
 
-    /// Encodes a record with its schemas, and checks that the topic takes a record of that size.
+    /// Encodes a record with its schemas, and checks that it suits its topic. The input has named
+    /// the bytes of `hex_parts`, so those are no text.
     ///
     /// # Errors
-    /// If it does not fit a schema, or is too large for any batch.
-    pub(crate) fn encode(&self, record: &mut OutgoingRecord) -> Result<(), String> {
+    /// If it does not fit a schema, a guard refuses it, or it is too large for any batch.
+    pub(crate) fn encode(
+        &self,
+        record: &mut OutgoingRecord,
+        hex_parts: &[KeyOrValue],
+    ) -> Result<(), String> {
         self.encoders.encode(record)?;
+
+        for part in self.encoders.plain_parts().filter(|part| !hex_parts.contains(part)) {
+            self.guards.check_text(&self.topic, part, record)?;
+        }
+        self.guards.check_timestamp(record)?;
 
         let size = min_batch_size(record);
         match self.bytes_max.filter(|limit| size > *limit) {
@@ -204,8 +226,9 @@ fn deserialize_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> 
     serde_json::from_str(text).map_err(|error| format_json_error(&error))
 }
 
-/// Sets the parts of `record` that a line of `--format json` has. An unknown field is an error.
-fn parse_json_line(line: &[u8], record: &mut OutgoingRecord) -> Result<(), String> {
+/// Sets the parts of `record` that a line of `--format json` has, and returns those that are
+/// hexadecimal there. An unknown field is an error.
+fn parse_json_line(line: &[u8], record: &mut OutgoingRecord) -> Result<Vec<KeyOrValue>, String> {
     let line = input::decode_utf8(line)?;
     if !line.trim_start().starts_with('{') {
         let example = r#"{"key":"a","value":"b"}"#;
@@ -213,12 +236,19 @@ fn parse_json_line(line: &[u8], record: &mut OutgoingRecord) -> Result<(), Strin
     }
 
     let OrderedJsonFields(fields) = deserialize_json(line)?;
+    let mut hex_parts = Vec::new();
     for (name, field) in fields {
         match name.as_str() {
             "key" => record.key = json_value_to_bytes(field)?,
             "value" => record.value = json_value_to_bytes(field)?,
-            "key_hex" => record.key = Some(parse_hex(field)?),
-            "value_hex" => record.value = Some(parse_hex(field)?),
+            "key_hex" => {
+                record.key = Some(parse_hex(field)?);
+                hex_parts.push(KeyOrValue::Key);
+            }
+            "value_hex" => {
+                record.value = Some(parse_hex(field)?);
+                hex_parts.push(KeyOrValue::Value);
+            }
             "headers" => record.headers.extend(parse_headers(field)?),
             "partition" => {
                 let partition = field.get().parse().ok().filter(|number| *number >= 0);
@@ -243,7 +273,7 @@ fn parse_json_line(line: &[u8], record: &mut OutgoingRecord) -> Result<(), Strin
             }
         }
     }
-    Ok(())
+    Ok(hex_parts)
 }
 
 /// The bytes of a string, nothing for null, and the unchanged JSON of any other value.

@@ -7,6 +7,7 @@ pub(crate) mod csv_input;
 pub(crate) mod format;
 pub(crate) mod produce;
 mod produce_check;
+mod produce_guards;
 mod produce_input;
 mod produce_run;
 mod produce_warnings;

@@ -5,17 +5,20 @@
 //! on that. It warns if input is waiting there.
 //!
 //! Not here: the verb's own options (`command`), the job (`workload`), reading the input
-//! (`produce_input`), and the output (`produce_run`).
+//! (`produce_input`), refused records (`produce_guards`), and the output (`produce_run`).
 
 use super::format::{DecimalSign, InputRecordParser, KeyValueSerializers, ProduceInputFormat};
+use super::produce_check;
+use super::produce_guards::RecordGuards;
 use super::produce_input::{InputRecords, ShellRecordSource};
 use super::produce_run::ProduceRun;
 use super::produce_warnings::{self, RecordWarnings};
-use super::shared_verb::SharedVerb;
+use super::shared_verb::{SharedVerb, ShellOptions};
 use crate::cli::common::input::{self, StdinState};
 use crate::cli::common::output::{self, OutputFormat};
 use crate::cli::common::schema_files::SchemaFileArgs;
 use crate::cli::exit::{CliError, CliResult};
+use crate::cli::hosting::init_file::is_init_command;
 use crate::cli::remote::registry_url::RegistryUrlArgs;
 use clap::Args;
 use kafkarium_admin::permissions::RequiredAcl;
@@ -25,8 +28,10 @@ use kafkarium_command::{
     Command, CompressionArg, Entrance, ProduceOrStopCommand, ProduceRecordsCommandArgs,
 };
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_schemas::{KeyOrValue, TopicSchemas};
-use kafkarium_workload::job::{GeneratedRecords, RecordTemplate};
+use kafkarium_schemas::{KeyOrValue, PlainTextGuard, TopicSchemas};
+use kafkarium_tasks::retention_guard::RetentionGuard;
+use kafkarium_workload::job::{GeneratedRecords, RecordSource, RecordTemplate};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -106,9 +111,17 @@ pub(crate) struct ProduceFileOptions {
         help_heading = "Input"
     )]
     key_schema: Option<String>,
+    /// Write also records that are older than the topic's retention, which soon deletes them
+    #[arg(long, short, help_heading = "Input")]
+    yes: bool,
     /// json prints the partition and offset of each record
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
+}
+
+impl ShellOptions for ProduceFileOptions {
+    // Otherwise a mistake would create a topic.
+    const NEEDS_TOPIC_OPTION: bool = true;
 }
 
 fn parse_escaped(text: &str) -> Result<String, String> {
@@ -187,14 +200,28 @@ impl ProduceArgs {
     pub(crate) fn run(&self) -> CliResult {
         let ProduceOrStopCommand::Records(produce) = &self.verb else {
             self.refuse_shell_option("a command for a load")?;
+            if self.verb == (ProduceOrStopCommand::Stop { name: None })
+                && input::peek_stdin() == StdinState::HasInput
+            {
+                output::print_warning("standard input is not read: -t stop names the topic stop");
+            }
             return self.run_on_host();
         };
         self.validate(produce)?;
 
         if self.reads_input(produce) {
+            if produce.escapes && self.entrance() != Entrance::Shell {
+                return Err(CliError::usage(
+                    "--escapes is for --key, --value and --header, and not for standard input: add \
+                     --file - to write its lines as they are, or --count N to generate records",
+                ));
+            }
+
             warn_of_unused_name(produce);
             // The input may be that of a loop around this line, or the rest of a script.
-            if self.cluster.names_host() && self.options.file.is_none() {
+            if (self.cluster.names_host() || self.entrance() != Entrance::Shell)
+                && self.options.file.is_none()
+            {
                 output::print_notice(
                     "The records come from standard input. To prevent that, write --count N or \
                      </dev/null; to confirm it, write --file -.",
@@ -240,7 +267,8 @@ impl ProduceArgs {
         } else if records.tombstone {
             self.options.key_separator.is_some() && is_redirected
         } else {
-            self.entrance() == Entrance::Shell || (!has_host_option(produce) && is_redirected)
+            let is_named_load = produce.name.is_some() && records.rate.is_some();
+            self.entrance() == Entrance::Shell || (is_redirected && !is_named_load)
         }
     }
 
@@ -276,11 +304,6 @@ impl ProduceArgs {
 
     /// Runs the job in this process.
     fn run_here(&self, produce: &ProduceRecordsCommandArgs, reads_input: bool) -> CliResult {
-        if produce.topic == "stop" {
-            output::print_notice(
-                "This writes to the topic stop. `kafkarium ctl produce stop` stops all loads.",
-            );
-        }
         if let Err(warning) = produce.records.check_max_in_flight() {
             output::print_warning(warning);
         }
@@ -313,6 +336,12 @@ impl ProduceArgs {
         // A mistake in these must not leave a new topic.
         let file = options.input_file().map(input::open).transpose()?;
         let encoders = self.load_schema_encoders(&produce.topic)?;
+        // With escapes the user gives the bytes.
+        let registered = if produce.escapes {
+            None
+        } else {
+            options.schemas.build_topic_schemas(&self.cluster, Vec::new())?
+        };
         let transport = self.cluster.require_topic(&produce.topic, &[], true)?;
 
         let settings = Self::fetch_settings(&produce.topic, transport);
@@ -326,6 +355,14 @@ impl ProduceArgs {
         // Compression makes batches smaller, so then only the leader knows what is too large.
         let bytes_max = match (&settings, produce.records.compression) {
             (Some(settings), CompressionArg::None) => Some(settings.max_message_bytes),
+            _ => None,
+        };
+
+        let has_timestamps = reads_input && options.format != ProduceInputFormat::Text;
+        let retention = match &settings {
+            Some(settings) if has_timestamps && !options.yes => {
+                RetentionGuard::for_topic(&produce.topic, settings)
+            }
             _ => None,
         };
 
@@ -343,18 +380,45 @@ impl ProduceArgs {
             decimal_sign: options.decimal_sign,
             lookahead_timeout: (!is_regular_file).then_some(LOOKAHEAD_TIMEOUT),
             is_object: options.object,
+            guards: RecordGuards::new(registered.map(PlainTextGuard::new), retention),
+            is_trial: false,
         };
 
         Ok(if reads_input {
+            self.check_input(file.as_ref(), &parser)?;
             // It notes the time before the first record is read.
             let warnings = RecordWarnings::new(produce, settings.unwrap_or_default());
             let mut input = InputRecords::open(file, parser)?;
             input.warnings = warnings;
             ShellRecordSource::Input(Box::new(input))
         } else {
-            let records = GeneratedRecords::new(produce, self.entrance());
-            ShellRecordSource::Generated(Box::new(records), Box::new(parser))
+            let records = Box::new(GeneratedRecords::new(produce, self.entrance()));
+            if is_init_command() && records.total().is_some() {
+                let trial = ShellRecordSource::Generated(records.clone(), Box::new(parser.clone()));
+                produce_check::check_writable(
+                    trial,
+                    &produce.topic,
+                    &self.cluster.connection_config()?,
+                )?;
+            }
+            ShellRecordSource::Generated(records, Box::new(parser))
         })
+    }
+
+    /// Checks the records of a regular file before the first one is written.
+    fn check_input(&self, file: Option<&File>, parser: &InputRecordParser) -> CliResult {
+        let is_init = is_init_command();
+        if !is_init && !parser.guards.may_refuse(&parser.topic, parser.encoders.plain_parts()) {
+            return Ok(());
+        }
+        let Some(trial) = InputRecords::open_trial(file, parser)? else { return Ok(()) };
+
+        let trial = ShellRecordSource::Input(Box::new(trial));
+        if is_init {
+            produce_check::check_writable(trial, &parser.topic, &self.cluster.connection_config()?)
+        } else {
+            produce_check::check_guards(trial, &parser.guards)
+        }
     }
 
     /// The settings of the topic, if they can be read.

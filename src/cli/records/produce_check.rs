@@ -1,12 +1,12 @@
 //! Checks all records of a `produce` before the first one is written.
 //!
-//! A line of `--init` that fails runs again at the next start, so its first records would be there
-//! twice.
+//! A `produce` that a guard refuses is run again with other options, and a line of `--init` that
+//! fails runs again at the next start. Their first records would be there twice.
 //!
 //! Not here: the format, schema and size of a record, which its source checks (`format`).
 
+use super::produce_guards::RecordGuards;
 use super::produce_input::ShellRecordSource;
-use super::produce_run::ProduceRun;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::remote::name_hints::unknown_partition;
 use kafkarium_admin::{configs, topic_copy};
@@ -14,7 +14,7 @@ use kafkarium_client::producer::OutgoingRecord;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::wall_ms;
-use kafkarium_workload::job::{GeneratedRecords, NextRecord, RecordSource};
+use kafkarium_workload::job::{NextRecord, RecordSource};
 use std::time::Duration;
 
 /// The pause while the thread that reads the input has nothing yet.
@@ -79,52 +79,48 @@ impl<'a> TopicRules<'a> {
         }
         Ok(())
     }
+}
 
-    /// Takes and checks all records of a source.
-    fn check_all(&self, source: &mut ShellRecordSource) -> CliResult {
-        let failed = |reason| CliError::failed(format!("{reason}; no record is written"));
-        let mut number = 0_u64;
-        loop {
-            let now_ms = wall_ms();
-            match source.next_record(now_ms).map_err(failed)? {
-                NextRecord::Ready(record) => {
-                    number += 1;
-                    self.check(&record, now_ms)
-                        .map_err(|reason| failed(format!("record {number}: {reason}")))?;
-                }
-                NextRecord::Pending => std::thread::sleep(INPUT_POLL_INTERVAL),
-                NextRecord::End => return Ok(()),
+/// Takes all records of a source, and passes each to `check`, with the present time in milliseconds
+/// since 1970.
+fn take_all(
+    mut source: ShellRecordSource,
+    check: impl Fn(&OutgoingRecord, i64) -> Result<(), String>,
+) -> Result<(), String> {
+    let mut number = 0_u64;
+    loop {
+        let now_ms = wall_ms();
+        match source.next_record(now_ms)? {
+            NextRecord::Ready(record) => {
+                number += 1;
+                check(&record, now_ms).map_err(|reason| format!("record {number}: {reason}"))?;
             }
+            NextRecord::Pending => std::thread::sleep(INPUT_POLL_INTERVAL),
+            NextRecord::End => return Ok(()),
         }
     }
 }
 
-impl ProduceRun<'_> {
-    /// Checks all records of a source, and returns it at its beginning again. A source that is
-    /// endless or can be read only once is not checked.
-    ///
-    /// # Errors
-    /// Why a record could not be written.
-    pub(super) fn check_source(
-        &self,
-        mut source: ShellRecordSource,
-        config: &ConnectionConfig,
-    ) -> Result<ShellRecordSource, CliError> {
-        let can_repeat = match &source {
-            ShellRecordSource::Input(input) => input.can_rewind(),
-            ShellRecordSource::Generated(records, _) => records.total().is_some(),
-        };
-        if !can_repeat {
-            return Ok(source);
-        }
+fn nothing_written(reason: &str) -> CliError {
+    CliError::failed(format!("{reason}; no record is written"))
+}
 
-        TopicRules::fetch(&self.produce.topic, config)?.check_all(&mut source)?;
-        Ok(match source {
-            ShellRecordSource::Input(input) => ShellRecordSource::Input(Box::new(input.rewind()?)),
-            ShellRecordSource::Generated(_, parser) => {
-                let records = GeneratedRecords::new(self.produce, self.entrance);
-                ShellRecordSource::Generated(Box::new(records), parser)
-            }
-        })
+/// Fails if any record of a source could not be written to a topic.
+pub(super) fn check_writable(
+    source: ShellRecordSource,
+    topic: &str,
+    config: &ConnectionConfig,
+) -> CliResult {
+    let rules = TopicRules::fetch(topic, config)?;
+    take_all(source, |record, now_ms| rules.check(record, now_ms))
+        .map_err(|reason| nothing_written(&reason))
+}
+
+/// Fails if the guards of a source refuse one of its records. An invalid line only ends the check,
+/// because the records before it are written.
+pub(super) fn check_guards(source: ShellRecordSource, guards: &RecordGuards) -> CliResult {
+    match take_all(source, |_, _| Ok(())) {
+        Err(reason) if guards.has_refused() => Err(nothing_written(&reason)),
+        _ => Ok(()),
     }
 }

@@ -8,6 +8,7 @@
 
 use super::csv_input;
 use super::format::{InputRecordParser, ProduceInputFormat};
+use super::produce_guards::seconds_hint;
 use super::produce_warnings::{RecordWarnings, warn_of_first_line};
 use crate::cli::common::input::DecodingLineReader;
 use crate::cli::common::output;
@@ -19,6 +20,7 @@ use kafkarium_workload::job::{GeneratedRecords, NextRecord, RecordSource};
 use std::fs::File;
 use std::io::{self, BufRead, IsTerminal, Read, Seek};
 use std::os::fd::AsFd;
+use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::sync::mpsc::{self, TryRecvError};
 use tokio::sync::Notify;
@@ -56,7 +58,9 @@ impl RecordSource for ShellRecordSource {
                 let number = records.next_number();
                 let mut next = records.next_record(wall_ms)?;
                 if let NextRecord::Ready(record) = &mut next {
-                    parser.encode(record).map_err(|reason| format!("record {number}: {reason}"))?;
+                    parser
+                        .encode(record, &[])
+                        .map_err(|reason| format!("record {number}: {reason}"))?;
                 }
                 Ok(next)
             }
@@ -101,8 +105,6 @@ pub(super) struct InputRecords {
     /// The exit status if the input has failed.
     pub(super) failure_status: ExitStatus,
     pub(super) warnings: RecordWarnings,
-    /// The input, if it is a regular file.
-    regular_file: Option<File>,
     parser: InputRecordParser,
     messages: mpsc::Receiver<InputMessage>,
     /// The rest of the last chunk.
@@ -124,34 +126,38 @@ impl InputRecords {
         file: Option<File>,
         parser: InputRecordParser,
     ) -> Result<InputRecords, CliError> {
-        let stdin = io::stdin();
-        let descriptor = file.as_ref().map_or(stdin.as_fd(), File::as_fd).try_clone_to_owned();
-        let regular_file = (descriptor.ok().map(File::from))
-            .filter(|file| file.metadata().is_ok_and(|found| found.is_file()));
         if let Some(file) = file {
-            return Ok(InputRecords { regular_file, ..InputRecords::spawn(file, parser)? });
+            return InputRecords::spawn(file, parser);
         }
 
+        let stdin = io::stdin();
         let is_typed = stdin.is_terminal();
         if is_typed {
             output::print_notice("A line is a record. Ctrl-D ends.");
         }
-        Ok(InputRecords { is_typed, regular_file, ..InputRecords::spawn(stdin, parser)? })
+        Ok(InputRecords { is_typed, ..InputRecords::spawn(stdin, parser)? })
     }
 
-    /// Whether the input can be read a second time.
-    pub(super) fn can_rewind(&self) -> bool {
-        self.regular_file.is_some()
-    }
-
-    /// Reads an input again that has ended.
+    /// Starts to read the same records as [`InputRecords::open`] does later. `None` if the input is
+    /// no regular file, and so can be read only once.
     ///
     /// # Errors
-    /// If it is no regular file, or the operating system gives no thread.
-    pub(super) fn rewind(self) -> Result<InputRecords, CliError> {
-        let mut file = self.regular_file.ok_or(io::Error::from(io::ErrorKind::NotSeekable))?;
-        file.rewind()?;
-        InputRecords::spawn(file, self.parser)
+    /// If the operating system gives no thread.
+    pub(super) fn open_trial(
+        file: Option<&File>,
+        parser: &InputRecordParser,
+    ) -> Result<Option<InputRecords>, CliError> {
+        let stdin = io::stdin();
+        let descriptor = file.map_or(stdin.as_fd(), File::as_fd).try_clone_to_owned();
+        let mut file = match descriptor.map(File::from) {
+            Ok(file) if file.metadata().is_ok_and(|found| found.is_file()) => file,
+            _ => return Ok(None),
+        };
+
+        // An earlier command of the shell may have read the first lines.
+        let offset = file.stream_position()?;
+        let parser = InputRecordParser { is_trial: true, ..parser.clone() };
+        InputRecords::spawn(PositionalReader { file, offset }, parser).map(Some)
     }
 
     fn spawn(
@@ -177,7 +183,6 @@ impl InputRecords {
             is_typed: false,
             failure_status: ExitStatus::Failed,
             warnings: RecordWarnings::default(),
-            regular_file: None,
             parser,
             messages,
             lines: Bytes::new(),
@@ -255,7 +260,7 @@ impl InputRecords {
 
     fn parse_line(&mut self, line: Bytes, wall_ms: i64) -> Result<OutgoingRecord, String> {
         let number = self.line_count;
-        if number == 1 {
+        if number == 1 && !self.parser.is_trial {
             warn_of_first_line(&line, self.parser.format);
         }
         let record = self.parser.parse_line(line, self.record_count, wall_ms);
@@ -263,13 +268,13 @@ impl InputRecords {
         self.record_count += 1;
 
         let at = record.timestamp_ms;
-        if looks_like_epoch_seconds(at) {
+        if !self.parser.is_trial
+            && let Some(hint) = seconds_hint(at)
+        {
             self.early_count += 1;
             if self.early_count == 1 {
                 output::print_notice(&format!(
-                    "Line {number}: the timestamp {at} is in the first months of 1970, so \
-                     retention deletes the record. If it is in seconds, write {at}000: a \
-                     timestamp has milliseconds"
+                    "Line {number}: the timestamp {at} is in the first months of 1970. {hint}"
                 ));
             }
         } else {
@@ -340,10 +345,18 @@ fn read_chunks(mut input: impl Read, send: impl Fn(Bytes) -> bool) -> InputMessa
     }
 }
 
-/// Whether a time looks like seconds since 1970: as milliseconds it is in the first months of that
-/// year, as seconds between 2001 and 2286.
-fn looks_like_epoch_seconds(timestamp_ms: i64) -> bool {
-    (1_000_000_000..10_000_000_000).contains(&timestamp_ms)
+/// Reads a regular file without moving its position, which another reader shares.
+struct PositionalReader {
+    file: File,
+    offset: u64,
+}
+
+impl Read for PositionalReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read_at(buffer, self.offset)?;
+        self.offset += count as u64;
+        Ok(count)
+    }
 }
 
 #[cfg(test)]
@@ -382,10 +395,5 @@ mod tests {
         assert_eq!(read(LINE_BYTES_MAX).unwrap()[0].len(), LINE_BYTES_MAX);
         let refused = read(LINE_BYTES_MAX + 1).expect_err("too long");
         assert_eq!(refused, "line 1: it has more than 67108864 bytes, and a line is a record");
-        assert!(
-            looks_like_epoch_seconds(1_767_225_600)
-                && !looks_like_epoch_seconds(1_767_225_600_000)
-                && !looks_like_epoch_seconds(5)
-        );
     }
 }

@@ -9,7 +9,6 @@ use crate::cli::common::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format
 use crate::cli::common::runtime::new_runtime;
 use crate::cli::common::signals::Signals;
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
-use crate::cli::hosting::init_file::is_init_command;
 use crate::cli::remote::name_hints::unknown_partition;
 use crate::cli::remote::reply::ReplyPrinter;
 use bytesize::ByteSize;
@@ -51,8 +50,6 @@ impl ProduceRun<'_> {
         source: ShellRecordSource,
         config: ConnectionConfig,
     ) -> CliResult {
-        let source = if is_init_command() { self.check_source(source, &config)? } else { source };
-
         let options = ProduceJobOptions::from_command(self.produce, self.entrance);
         // This command reports a stall itself, together with its timeout.
         let config = ConnectionConfig { on_stall: None, ..config };

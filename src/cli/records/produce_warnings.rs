@@ -8,14 +8,12 @@ use crate::cli::common::output;
 use kafkarium_admin::topic_copy::TopicConfigs;
 use kafkarium_client::producer::OutgoingRecord;
 use kafkarium_command::ProduceRecordsCommandArgs;
-use kafkarium_command::time::TimeArg;
-use kafkarium_command::values::format_duration_arg;
 use kafkarium_net::wall_ms;
+use kafkarium_tasks::retention_guard::format_retention;
 use kafkarium_text::OrderedJsonFields;
 use std::path::Path;
-use std::time::Duration;
 
-/// With a shorter retention, even new records get a warning. In milliseconds.
+/// A shorter retention gets a warning. In milliseconds.
 const SHORT_RETENTION_MS: i64 = 60_000;
 
 /// Warns of options. `settings` are those of the topic, if they are known.
@@ -74,12 +72,6 @@ pub(super) fn warn_of_first_line(line: &[u8], format: ProduceInputFormat) {
     }
 }
 
-/// `7days (retention.ms)`.
-pub(super) fn format_retention(retention_ms: i64) -> String {
-    let retention = Duration::from_millis(retention_ms.unsigned_abs());
-    format!("{} (retention.ms)", format_duration_arg(retention))
-}
-
 /// Compares the records of an input with the settings of their topic.
 #[derive(Default)]
 pub(super) struct RecordWarnings {
@@ -108,8 +100,14 @@ impl RecordWarnings {
     }
 
     pub(super) fn check(&mut self, record: &OutgoingRecord) {
-        if (0..self.started_ms).contains(&record.timestamp_ms) {
-            self.check_timestamp(record.timestamp_ms);
+        if (0..self.started_ms).contains(&record.timestamp_ms)
+            && std::mem::take(&mut self.settings.uses_append_time)
+        {
+            output::print_warning(&format!(
+                "{} has message.timestamp.type=LogAppendTime, so the brokers replace the \
+                 timestamps of the input",
+                self.topic
+            ));
         }
 
         if self.settings.is_compacted
@@ -123,27 +121,6 @@ impl RecordWarnings {
                     self.topic
                 ));
             }
-        }
-    }
-
-    fn check_timestamp(&mut self, timestamp_ms: i64) {
-        let topic = &self.topic;
-        if std::mem::take(&mut self.settings.uses_append_time) {
-            self.settings.retention_ms = None;
-            output::print_warning(&format!(
-                "{topic} has message.timestamp.type=LogAppendTime, so the brokers replace the \
-                 timestamps of the input"
-            ));
-        }
-
-        let age_ms = self.started_ms - timestamp_ms;
-        if let Some(retention_ms) = self.settings.retention_ms.take_if(|ms| age_ms > *ms) {
-            output::print_warning(&format!(
-                "a record is from {}, and {topic} keeps records for {}, so it may soon be deleted: \
-                 `kafkarium topics alter {topic} --set retention.ms=-1` prevents that",
-                TimeArg::Timestamp(timestamp_ms),
-                format_retention(retention_ms)
-            ));
         }
     }
 }

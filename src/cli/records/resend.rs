@@ -8,10 +8,12 @@
 
 use crate::cli::common::output::{self, OutputFormat};
 use crate::cli::common::runtime::new_runtime;
+use crate::cli::common::schema_files::SchemaFileArgs;
 use crate::cli::common::signals::register_shutdown_flag;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::remote::connection::ConnectionArgs;
 use crate::cli::remote::name_hints::{UsedName, unknown_name};
+use crate::cli::remote::registry_url::RegistryUrlArgs;
 use clap::Args;
 use kafkarium_admin::configs;
 use kafkarium_admin::groups::offsets;
@@ -26,6 +28,7 @@ use kafkarium_command::values::format_duration_arg;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
 use kafkarium_net::wall_ms;
+use kafkarium_tasks::filtering::RecordSelector;
 use kafkarium_tasks::transfer::resend::{
     self, DeadLetterResendOptions, DeadLetterResendProgress, DeadLetterResendStats,
     ResentDeadLetter,
@@ -34,6 +37,7 @@ use kafkarium_tasks::transfer::{CopyOrResendOutcome, TRANSACTION_TIMEOUT_MS};
 use kafkarium_workload::COMMAND_TIMEOUT;
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::runtime::Runtime;
@@ -61,6 +65,10 @@ pub(crate) struct DeadLetterResendArgs {
     topic: String,
     #[command(flatten)]
     cluster: ConnectionArgs,
+    #[command(flatten)]
+    schemas: RegistryUrlArgs,
+    #[command(flatten)]
+    schema_files: SchemaFileArgs,
     /// Send only records that match a filter of the Records screen:
     /// header.kafka_dlt-exception-message ~ timeout
     #[arg(long = "where", value_name = "CONDITION")]
@@ -120,6 +128,12 @@ impl DeadLetterResendArgs {
             )));
         }
 
+        let schemas = if self.condition.is_some() {
+            let files = self.schema_files.load_for_topic(&self.topic)?;
+            self.schemas.build_topic_schemas(&self.cluster, files)?
+        } else {
+            None
+        };
         let partitions =
             |topic: &topic_copy::TopicInfo| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
         let options = DeadLetterResendOptions {
@@ -127,7 +141,7 @@ impl DeadLetterResendArgs {
             from: self.topic.clone(),
             group: self.group.clone(),
             transactional_id: format!("{}-{}", self.group, self.topic),
-            filter,
+            selector: Arc::new(RecordSelector::new(filter, schemas)),
             to: self.to.clone(),
             keeps_headers: self.keep_headers,
             max_records: self.max.unwrap_or(u64::MAX),
@@ -144,6 +158,7 @@ impl DeadLetterResendArgs {
         let stats = self.resend_dead_letters(&options, &mut by_topic).map_err(|failure| {
             self.cluster.explain_names(failure, &[UsedName::ConsumerGroup(&self.group)])
         })?;
+        output::print_warnings(options.selector.unseen_field_warning());
         self.print_summary(&stats, &by_topic)
     }
 

@@ -2,7 +2,8 @@
 //!
 //! In the shell a topic may have the name of a subcommand: `consume stop` reads the topic `stop`,
 //! and `consume stop worker-1` stops a reader. clap would decide by the first word alone, so here
-//! the subcommands and their arguments are positional words.
+//! the subcommands and their arguments are positional words. `produce stop` is always the
+//! subcommand, and `produce -t stop` names the topic.
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::remote::connection::ConnectionArgs;
@@ -14,6 +15,12 @@ use kafkarium_command::habits::TOPIC_MARKER;
 
 /// The id of the words after the first one.
 const SUBCOMMAND_ARGS: &str = "subcommand_args";
+
+/// The options for files and output that the shell adds to a verb.
+pub(crate) trait ShellOptions: Args {
+    /// Whether only `-t` can name a topic that has the name of a subcommand.
+    const NEEDS_TOPIC_OPTION: bool;
+}
 
 /// A verb of the command language, with the options `O` for files and output that the shell adds.
 #[derive(Debug)]
@@ -82,7 +89,7 @@ fn unexpected_argument(verb: &str, word: &str) -> Error {
     error
 }
 
-impl<V: RecordsVerb, O: Args> Args for SharedVerb<V, O> {
+impl<V: RecordsVerb, O: ShellOptions> Args for SharedVerb<V, O> {
     fn augment_args(command: Command) -> Command {
         let help = first_word_help(&declaration::<V>());
         let command = V::augment_options(command)
@@ -102,7 +109,7 @@ impl<V: RecordsVerb, O: Args> Args for SharedVerb<V, O> {
     }
 }
 
-impl<V: RecordsVerb, O: Args> FromArgMatches for SharedVerb<V, O> {
+impl<V: RecordsVerb, O: ShellOptions> FromArgMatches for SharedVerb<V, O> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         let declared = declaration::<V>();
         let cluster = ConnectionArgs::from_arg_matches(matches)?;
@@ -118,8 +125,15 @@ impl<V: RecordsVerb, O: Args> FromArgMatches for SharedVerb<V, O> {
             (None, Some(word), _) => return Err(unexpected_argument(V::NAME, word)),
             (Some(_), Some(_), Some(option)) => return Err(unexpected_argument(V::NAME, option)),
             (Some(_), Some(_), None) => true,
-            // A word alone is a topic, unless the line names a host. Then it is read as by `ctl`.
-            (Some(_), None, None) => cluster.names_host(),
+            (Some(_), None, Some(option)) if O::NEEDS_TOPIC_OPTION => {
+                let reason = format!(
+                    "`{} {first}` is a command, which has no {option}: -t {first} names the topic",
+                    V::NAME
+                );
+                return Err(declaration::<V>().error(ErrorKind::ArgumentConflict, reason));
+            }
+            // If the line names a host, a word alone is read as by `ctl`.
+            (Some(_), None, None) => O::NEEDS_TOPIC_OPTION || cluster.names_host(),
             (_, None, _) => false,
         };
 

@@ -1,9 +1,10 @@
 //! The schemas that `produce`, `consume` and other readers and writers need. Each is requested from
 //! the registry, ours or a remote one, and the `CACHED_SCHEMAS_MAX` that were used last are kept.
 //!
-//! Invariants: if a registry does not respond, a stream of records waits once in `RETRY_BACKOFF`,
-//! not for each record. A record that does not fit its schema is returned with the reason.
-//! Credentials are sent only to the registry.
+//! Invariants: a record that does not fit its schema, or names an unknown one, is returned with the
+//! reason. Every other failure is a [`RegistryError`], which is no statement about the record. If a
+//! registry fails, a stream that only shows records waits once in `RETRY_BACKOFF`, not for each
+//! record. Credentials are sent only to the registry.
 //!
 //! Not here: the use of the decoded text.
 
@@ -15,6 +16,7 @@ use kafkarium_net::http;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use ureq::http::StatusCode;
@@ -23,12 +25,34 @@ use ureq::http::StatusCode;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a missing schema is not requested again.
 const RETRY_BACKOFF: Duration = Duration::from_secs(10);
+/// How long a request is repeated if a command cannot continue without its response.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause between those requests.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// The `error_code` of Confluent's API for a subject, version or schema that does not exist.
+const NOT_FOUND_CODES: RangeInclusive<i64> = 40_400..=40_499;
 
 /// The capacity of Confluent's clients. A parsed `.proto` file with its imports takes about 0.5 MB.
 const CACHED_SCHEMAS_MAX: usize = 1_000;
 
+/// A registry has not given the answer that a command needs, also after retries.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct RegistryError(pub(crate) String);
+
+/// Why there is no schema for an id.
+#[derive(Debug, Clone, thiserror::Error)]
+enum SchemaLookupError {
+    /// The registry reports that it has none.
+    #[error("{0}")]
+    UnknownId(String),
+    /// Any other failure. The record may be valid.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
 /// A schema, or why there is none and since when.
-type CachedSchema = Result<Arc<ParsedSchema>, (String, Instant)>;
+type CachedSchema = Result<Arc<ParsedSchema>, (SchemaLookupError, Instant)>;
 
 /// Schemas by their ids, each with the number of its last lookup.
 #[derive(Debug, Default)]
@@ -109,10 +133,11 @@ impl SchemaCache {
 
     /// Sends a GET. `None`: the registry has nothing at this path.
     fn fetch_if_exists(&self, path: &str) -> Result<Option<Json>, String> {
-        match self.exchange(path, None)? {
-            (StatusCode::NOT_FOUND, _) => Ok(None),
-            (status, text) => self.parse_response(status, &text).map(Some),
+        let (status, text) = self.exchange(path, None)?;
+        if is_not_found(status, &text) {
+            return Ok(None);
         }
+        self.parse_response(status, &text).map(Some)
     }
 
     /// The status and the body of the response to a request.
@@ -174,26 +199,58 @@ impl SchemaCache {
     }
 
     /// The schema with an id. Waits for the registry if it is not known yet.
-    fn get_or_fetch(&self, id: SchemaId) -> Result<Arc<ParsedSchema>, String> {
+    fn get_or_fetch(&self, id: SchemaId) -> Result<Arc<ParsedSchema>, SchemaLookupError> {
         match self.lock().get(id) {
             Some(Ok(schema)) => return Ok(Arc::clone(schema)),
-            Some(Err((reason, since))) if since.elapsed() < RETRY_BACKOFF => {
-                return Err(reason.clone());
+            Some(Err((error, since))) if since.elapsed() < RETRY_BACKOFF => {
+                return Err(error.clone());
             }
             _ => {}
         }
+        self.fetch_into_cache(id)
+    }
 
-        let kind = if matches!(id, SchemaId::Guid(_)) { "guids" } else { "ids" };
-        let found = self
-            .fetch_json(&format!("/schemas/{kind}/{id}"))
-            .and_then(|json| self.parse_schema(&json))
-            .map(Arc::new);
-        self.lock().insert(id, found.clone().map_err(|reason| (reason, Instant::now())));
+    /// Requests the schema with an id, and caches the outcome.
+    fn fetch_into_cache(&self, id: SchemaId) -> Result<Arc<ParsedSchema>, SchemaLookupError> {
+        let found = self.fetch_schema(id).map(Arc::new);
+        self.lock().insert(id, found.clone().map_err(|error| (error, Instant::now())));
         found
     }
 
-    /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May
-    /// wait for the registry. `id_header` is that of [`wire::id_header`].
+    fn fetch_schema(&self, id: SchemaId) -> Result<ParsedSchema, SchemaLookupError> {
+        use SchemaLookupError::{Unavailable, UnknownId};
+
+        let kind = if matches!(id, SchemaId::Guid(_)) { "guids" } else { "ids" };
+        let (status, text) =
+            self.exchange(&format!("/schemas/{kind}/{id}"), None).map_err(Unavailable)?;
+        match self.parse_response(status, &text) {
+            Ok(json) => self.parse_schema(&json).map_err(Unavailable),
+            Err(reason) if is_not_found(status, &text) => Err(UnknownId(reason)),
+            Err(reason) => Err(Unavailable(reason)),
+        }
+    }
+
+    /// Waits until the schema with an id is cached, or the registry has reported that it has none.
+    ///
+    /// # Errors
+    /// If the registry still fails after some seconds of retries.
+    pub(crate) fn require_answer(&self, id: SchemaId) -> Result<(), RegistryError> {
+        if self.has_answer(id) {
+            return Ok(());
+        }
+        with_retries(|| match self.fetch_into_cache(id) {
+            Err(SchemaLookupError::Unavailable(reason)) => Err(format!("schema {id}: {reason}")),
+            Ok(_) | Err(SchemaLookupError::UnknownId(_)) => Ok(()),
+        })
+    }
+
+    /// The same without retries: whether the registry has answered.
+    pub(crate) fn has_answer(&self, id: SchemaId) -> bool {
+        !matches!(self.get_or_fetch(id), Err(SchemaLookupError::Unavailable(_)))
+    }
+
+    /// A key or value as JSON, or why it cannot be decoded. `None`: it has no schema. May wait for
+    /// the registry. `id_header` is that of [`wire::id_header`].
     pub fn decode(&self, bytes: &[u8], id_header: Option<&[u8]>) -> Option<Result<String, String>> {
         let (id, value): (_, Cow<[u8]>) = match id_header.and_then(wire::split_id_header) {
             Some((id, indexes)) => (id, [indexes, bytes].concat().into()),
@@ -201,9 +258,10 @@ impl SchemaCache {
                 .map(|(id, value)| (SchemaId::Number(id), value.into()))?,
         };
 
-        let text = self
-            .get_or_fetch(id)
-            .and_then(|schema| schema.decode_to_json(&value).map_err(|error| error.to_string()));
+        let text = match self.get_or_fetch(id) {
+            Ok(schema) => schema.decode_to_json(&value).map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
         Some(text.map_err(|reason| format!("schema {id}: {reason}")))
     }
 
@@ -292,6 +350,15 @@ impl SchemaCache {
         Ok(SchemaSerializer::for_registry(schema_id(&json, subject)?, self.parse_schema(&json)?))
     }
 
+    /// Whether the registry has a subject.
+    ///
+    /// # Errors
+    /// If it still fails after some seconds of retries.
+    pub(crate) fn has_subject(&self, subject: &str) -> Result<bool, RegistryError> {
+        let path = format!("/subjects/{}/versions/latest", percent_encode(subject));
+        with_retries(|| Ok(self.fetch_if_exists(&path)?.is_some()))
+    }
+
     /// The latest schema of a subject; `None` if there is no such subject.
     ///
     /// # Errors
@@ -328,6 +395,28 @@ impl SchemaCache {
     }
 }
 
+/// Whether a registry reports that something does not exist. The status alone does not show that: a
+/// proxy returns it too, and so does a registry for a wrong URL.
+fn is_not_found(status: StatusCode, body: &str) -> bool {
+    let error_code = || Json::parse(body).ok()?.get("error_code")?.as_i64();
+    status == StatusCode::NOT_FOUND
+        && error_code().is_some_and(|code| NOT_FOUND_CODES.contains(&code))
+}
+
+/// Repeats a request until it succeeds, or fails after [`RETRY_TIMEOUT`].
+fn with_retries<T>(mut request: impl FnMut() -> Result<T, String>) -> Result<T, RegistryError> {
+    let started_at = Instant::now();
+    loop {
+        match request() {
+            Ok(response) => return Ok(response),
+            Err(reason) if started_at.elapsed() >= RETRY_TIMEOUT => {
+                return Err(RegistryError(reason));
+            }
+            Err(_) => std::thread::sleep(RETRY_INTERVAL),
+        }
+    }
+}
+
 /// The id in a version of a subject.
 fn schema_id(version: &Json, subject: &str) -> Result<i32, String> {
     let id = version.get("id").and_then(Json::as_i64).and_then(|id| i32::try_from(id).ok());
@@ -351,7 +440,8 @@ mod tests {
         let mut recent = RecentSchemas::default();
         for id in (0..2_000).map(SchemaId::Number) {
             if recent.get(id).is_none() {
-                recent.insert(id, Err((String::new(), Instant::now())));
+                recent
+                    .insert(id, Err((SchemaLookupError::UnknownId(String::new()), Instant::now())));
             }
             assert!(recent.get(SchemaId::Number(0)).is_some());
         }
@@ -360,6 +450,16 @@ mod tests {
             [1_000, 1_001, 1_999].map(|id| recent.get(SchemaId::Number(id)).is_some()),
             [false, true, true]
         );
+    }
+
+    #[test]
+    fn only_an_error_code_of_the_registry_shows_that_a_schema_is_unknown() {
+        let unknown = r#"{"error_code":40403,"message":"Schema 7 not found"}"#;
+        assert!(is_not_found(StatusCode::NOT_FOUND, unknown));
+        for body in ["<h1>404</h1>", r#"{"error_code":404,"message":"HTTP 404 Not Found"}"#] {
+            assert!(!is_not_found(StatusCode::NOT_FOUND, body), "{body}");
+        }
+        assert!(!is_not_found(StatusCode::TOO_MANY_REQUESTS, unknown));
     }
 
     #[test]

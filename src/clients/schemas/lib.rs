@@ -11,7 +11,7 @@
 //! Consumers use [`TopicSchemas`], which chooses a file or the registry for each record. Producers
 //! use a [`SchemaSerializer`], which writes values unchanged. Their schemas come from files
 //! ([`local`]) or from a [`SchemaCache`](cache::SchemaCache), which requests each schema from a
-//! registry once.
+//! registry once. A [`PlainTextGuard`] refuses text for a topic that has a registered schema.
 //!
 //! Invariants: no schema and no record causes a panic or endless work. The error for a record that
 //! does not fit its schema has the place and the reason.
@@ -33,12 +33,14 @@ mod round_trip;
 mod sample;
 mod schema_file;
 mod serializer;
+mod text_guard;
 mod topic_schemas;
 mod value_types;
 pub mod wire;
 
 pub use json::Json;
 pub use serializer::SchemaSerializer;
+pub use text_guard::{PlainTextGuard, TextRefusal};
 pub use topic_schemas::{TopicSchemaFile, TopicSchemas};
 pub use value_types::{FieldTypes, ValueTypes};
 pub use wire::KeyOrValue;

@@ -1,10 +1,12 @@
 //! [`TopicSchemas`]: decodes the keys and values of topics, with schema files and with a registry.
 //!
-//! Invariant: a record that does not fit its schema is returned with the reason.
+//! Invariant: a record that cannot be decoded is returned with the reason. A caller that selects,
+//! counts or commits records first calls [`TopicSchemas::require_schema`], so that it does not take
+//! a failure of the registry for a record that does not fit.
 
-use super::cache::SchemaCache;
+use super::cache::{RegistryError, SchemaCache};
 use super::local::LocalSchema;
-use super::wire::{self, KeyOrValue};
+use super::wire::{self, KeyOrValue, SchemaId};
 use super::{SchemaMismatchError, SchemaSerializer};
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
@@ -95,7 +97,71 @@ impl TopicSchemas {
         }
     }
 
-    /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May
+    /// The registry that [`TopicSchemas::decode`] asks for a key or value, and the schema's id.
+    fn registered_id(
+        &self,
+        topic: &str,
+        part: KeyOrValue,
+        bytes: &[u8],
+        id_header: Option<&Bytes>,
+    ) -> Option<(&SchemaCache, SchemaId)> {
+        let registry = self.registry.as_deref()?;
+        if let Some((id, _)) = id_header.and_then(|header| wire::split_id_header(header)) {
+            return Some((registry, id));
+        }
+
+        let (id, _) = wire::split_schema_id(bytes)?;
+        let fits_file = |file: &TopicSchemaFile| file.schema.decode_to_json(bytes).is_ok();
+        if self.find_file(topic, part).is_some_and(fits_file) {
+            return None;
+        }
+        Some((registry, SchemaId::Number(id)))
+    }
+
+    /// Waits until the registry has returned the schema of a key or value, or reported that it has
+    /// none. An error of [`TopicSchemas::decode`] then means that the bytes do not fit.
+    ///
+    /// # Errors
+    /// If the registry still fails after some seconds of retries.
+    pub fn require_schema(
+        &self,
+        topic: &str,
+        part: KeyOrValue,
+        bytes: &[u8],
+        id_header: Option<&Bytes>,
+    ) -> Result<(), RegistryError> {
+        let Some((registry, id)) = self.registered_id(topic, part, bytes, id_header) else {
+            return Ok(());
+        };
+        registry.require_answer(id).map_err(|reason| {
+            RegistryError(format!("a {} of {topic} cannot be decoded: {reason}", part.name()))
+        })
+    }
+
+    /// The same for some parts of a record.
+    ///
+    /// # Errors
+    /// If the registry still fails after some seconds of retries.
+    pub fn require_schemas(
+        &self,
+        read: &ConsumerRecord,
+        parts: &[KeyOrValue],
+    ) -> Result<(), RegistryError> {
+        encoded_parts(&read.record, parts).try_for_each(|(part, bytes, id_header)| {
+            self.require_schema(&read.partition.topic, part, bytes, id_header)
+        })
+    }
+
+    /// Whether a failure of the registry keeps some of these parts of a record from being decoded.
+    /// It does not retry.
+    pub fn lacks_schemas(&self, read: &ConsumerRecord, parts: &[KeyOrValue]) -> bool {
+        encoded_parts(&read.record, parts).any(|(part, bytes, id_header)| {
+            self.registered_id(&read.partition.topic, part, bytes, id_header)
+                .is_some_and(|(registry, id)| !registry.has_answer(id))
+        })
+    }
+
+    /// A key or value as JSON, or why it cannot be decoded. `None`: it has no schema. May
     /// wait for the registry. `id_header` is that of [`wire::id_header`].
     pub fn decode(
         &self,
@@ -127,10 +193,15 @@ impl TopicSchemas {
     /// Replaces a record's key and value by their JSON, and an invalid one by the reason and its
     /// bytes. False if neither has a schema.
     pub fn decode_in_place(&self, record: &mut ConsumerRecord) -> bool {
+        self.decode_parts_in_place(record, &KeyOrValue::BOTH)
+    }
+
+    /// The same for some of the two.
+    pub fn decode_parts_in_place(&self, record: &mut ConsumerRecord, parts: &[KeyOrValue]) -> bool {
         let mut is_any = false;
         let Record { key, value, headers, .. } = &mut record.record;
         for (part, place) in [(KeyOrValue::Key, key), (KeyOrValue::Value, value)] {
-            let Some(bytes) = place else { continue };
+            let (Some(bytes), true) = (place, parts.contains(&part)) else { continue };
             let id_header = wire::id_header(headers, part);
             let Some(decoded) = self.decode(&record.partition.topic, part, bytes, id_header) else {
                 continue;
@@ -143,7 +214,18 @@ impl TopicSchemas {
     }
 }
 
-/// `(REASON) BYTES`, for a key or value that does not fit its schema.
+/// Those of some parts of a record that are not null, each with the header that names its schema.
+fn encoded_parts<'a>(
+    record: &'a Record,
+    parts: &'a [KeyOrValue],
+) -> impl Iterator<Item = (KeyOrValue, &'a [u8], Option<&'a Bytes>)> {
+    parts.iter().filter_map(|&part| {
+        let bytes = if part == KeyOrValue::Key { &record.key } else { &record.value };
+        Some((part, bytes.as_deref()?, wire::id_header(&record.headers, part)))
+    })
+}
+
+/// `(REASON) BYTES`, for a key or value that cannot be decoded.
 fn describe_invalid(reason: &str, bytes: &[u8]) -> String {
     // The reason can contain names from the record, and has to stay on one line.
     let mut escaped = String::new();

@@ -21,6 +21,9 @@ pub enum KeyOrValue {
 }
 
 impl KeyOrValue {
+    /// The key and the value.
+    pub const BOTH: [KeyOrValue; 2] = [KeyOrValue::Key, KeyOrValue::Value];
+
     /// `key` or `value`.
     pub fn name(self) -> &'static str {
         match self {

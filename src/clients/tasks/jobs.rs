@@ -2,17 +2,20 @@
 //!
 //! Not here: when a job ends, and its reply (`workload`).
 
+use super::filtering::to_filtered_record;
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::producer::BatchDeliveryReport;
+use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::{DisplayRecord, Entrance, ProduceRecordsCommandArgs, Reply};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
-use kafkarium_schemas::{KeyOrValue, TopicSchemas};
+use kafkarium_schemas::{KeyOrValue, PlainTextGuard, TextRefusal, TopicSchemas};
 use kafkarium_workload::any_consumer::new_member_id;
 use kafkarium_workload::job::{
     CollectorLimit, ConsumeJob, ConsumeJobOptions, GeneratedRecords, JobFailure, JobOutcome,
     NextRecord, ProduceJob, ProduceJobOptions, RecordCollector, RecordSink, RecordSource,
+    RecordTemplate,
 };
 use kafkarium_workload::{copy_record_bytes, to_display_record};
 use std::ops::ControlFlow;
@@ -102,13 +105,54 @@ impl RecordSource for EncodedRecords {
     }
 }
 
-/// Writes the records of a command. The schema files of `schemas` encode them.
+/// Fails if the records of a command are text for a topic with a registered schema.
+async fn check_generated_text(
+    produce: &ProduceRecordsCommandArgs,
+    schemas: Option<&Arc<TopicSchemas>>,
+) -> Result<(), String> {
+    let Some(schemas) = schemas else { return Ok(()) };
+    let guard = PlainTextGuard::new(Arc::clone(schemas));
+    let topic = produce.topic.clone();
+    // The others differ only in their numbers.
+    let first = RecordTemplate::new(produce, Entrance::Language).generate(0, 0);
+
+    // A request to the registry would block other tasks here.
+    let checked = tokio::task::spawn_blocking(move || {
+        guard.check(&topic, KeyOrValue::Value, first.value.as_deref(), &first.headers)?;
+        guard.check(&topic, KeyOrValue::Key, first.key.as_deref(), &first.headers)
+    });
+    checked.await.map_err(|error| error.to_string())?.map_err(|refusal| {
+        format!(
+            "{}. Those options are for a shell; here, --escapes writes it as it is",
+            explain_refused_text(&refusal)
+        )
+    })
+}
+
+/// The error of `produce` for text that it refuses, with the options that help.
+pub fn explain_refused_text(refusal: &TextRefusal) -> String {
+    let unchecked = "`--schema-registry none` writes it as it is";
+    match refusal {
+        TextRefusal::HasSchema { part, subject, .. } => {
+            let option = if *part == KeyOrValue::Key { "--key-schema" } else { "--schema" };
+            format!("{refusal}: `{option} {subject}` encodes it, and {unchecked}")
+        }
+        TextRefusal::Unknown { .. } => format!("{refusal}: {unchecked}"),
+    }
+}
+
+/// Writes the records of a command. The schema files of `schemas` encode them, and its registry
+/// refuses text for a topic with a subject.
 pub(super) async fn produce_generated(
     config: ConnectionConfig,
     produce: ProduceRecordsCommandArgs,
     schemas: Option<Arc<TopicSchemas>>,
     is_new_topic: bool,
 ) -> Reply {
+    if let Err(reason) = check_generated_text(&produce, schemas.as_ref()).await {
+        return Reply::failed(reason);
+    }
+
     let options = ProduceJobOptions::from_command(&produce, Entrance::Language);
     let records = GeneratedRecords::new(&produce, Entrance::Language);
     let source = EncodedRecords { records, topic: produce.topic, schemas };
@@ -130,12 +174,21 @@ pub(super) struct DecodingCollector {
 
 impl RecordSink for DecodingCollector {
     fn write(&mut self, record: &ConsumerRecord) -> ControlFlow<JobOutcome> {
-        self.collector.push(record, self.decode(record));
+        self.collector.push(record, to_decoded_record(record, self.schemas.as_deref()));
         ControlFlow::Continue(())
     }
 
-    fn decode(&self, record: &ConsumerRecord) -> DisplayRecord {
-        to_decoded_record(record, self.schemas.as_deref())
+    fn decode(
+        &self,
+        read: &ConsumerRecord,
+        filter: &RecordFilter,
+    ) -> Result<DisplayRecord, String> {
+        to_filtered_record(read, filter, self.schemas.as_deref()).map_err(|error| error.to_string())
+    }
+
+    fn require_schemas(&self, read: &ConsumerRecord) -> Result<(), String> {
+        let Some(schemas) = &self.schemas else { return Ok(()) };
+        schemas.require_schemas(read, &KeyOrValue::BOTH).map_err(|error| error.to_string())
     }
 
     fn is_full(&self) -> bool {
@@ -181,7 +234,10 @@ pub(super) async fn collect_records(
 
 /// A record as the console shows it, with key and value decoded by their schemas. Decoding may send
 /// a request to a registry.
-pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> DisplayRecord {
+pub(super) fn to_decoded_record(
+    read: &ConsumerRecord,
+    schemas: Option<&TopicSchemas>,
+) -> DisplayRecord {
     let mut decoded = read.clone();
     if !schemas.is_some_and(|schemas| schemas.decode_in_place(&mut decoded)) {
         return to_display_record(read);

@@ -11,16 +11,17 @@ mod clients;
 pub mod console;
 mod consumer;
 pub mod encodings;
+pub mod filtering;
 pub mod jobs;
 mod ledger_consumer;
 mod load;
 mod reassigner;
 mod record_access;
+pub mod retention_guard;
 mod save_records;
 mod tail;
 pub mod transfer;
 
-pub use jobs::to_decoded_record;
 pub use save_records::record_to_json;
 
 use consumer::BackgroundConsumerTask;

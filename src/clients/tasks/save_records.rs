@@ -3,7 +3,7 @@
 //! Invariants: an existing file is never overwritten. A file that would lack records is removed,
 //! unless the cluster has deleted them.
 
-use super::jobs::to_decoded_record;
+use super::filtering::to_filtered_record;
 use super::tail::{POLL_TIMEOUT, STEP_ITEMS};
 use crate::WorkloadTasks;
 use bytes::Bytes;
@@ -88,10 +88,9 @@ impl RecordSaver {
             let has_more = !items.is_empty();
             for item in items {
                 let ScanItem::Record(read, transaction) = item else { continue };
-                if records.matches(&DisplayRecord {
-                    transaction,
-                    ..to_decoded_record(&read, self.schemas.as_deref())
-                }) {
+                let text = to_filtered_record(&read, &records.query, self.schemas.as_deref())
+                    .map_err(io::Error::other)?;
+                if records.matches(&DisplayRecord { transaction, ..text }) {
                     self.write_record(read, out)?;
                     count += 1;
                 }

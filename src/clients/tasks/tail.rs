@@ -5,6 +5,7 @@
 //!
 //! Not here: the merge of the partitions (`workload::scan`), and the display of records.
 
+use super::filtering::filtered_parts;
 use super::jobs::to_decoded_record;
 use super::lock_ignoring_poison;
 use kafkarium_command::DisplayRecord;
@@ -194,7 +195,14 @@ async fn decode_and_filter(
                         transaction,
                         ..to_decoded_record(&read, schemas.as_deref())
                     };
-                    request.matches(&record).then_some(BufferedItem::Record(record))
+                    // Without its schema it may match, so it is shown with the registry's error.
+                    let lacks_schemas = |schemas: &TopicSchemas| {
+                        schemas.lacks_schemas(&read, filtered_parts(&request.query))
+                    };
+                    let is_shown = request.matches(&record)
+                        || (!request.hides(&record)
+                            && schemas.as_deref().is_some_and(lacks_schemas));
+                    is_shown.then_some(BufferedItem::Record(record))
                 }
                 ScanItem::Marker(marker) => Some(BufferedItem::Marker(marker)),
             })

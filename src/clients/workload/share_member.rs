@@ -239,6 +239,11 @@ impl WorkloadShareConsumer {
         }
     }
 
+    /// Keeps the records that were taken from being acknowledged, so that they come again.
+    pub(crate) fn forget_taken(&mut self) {
+        self.taken.clear();
+    }
+
     /// Acknowledges the last records that were taken.
     pub(crate) fn acknowledge_taken(&mut self) {
         for range in std::mem::take(&mut self.taken) {

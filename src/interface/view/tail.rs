@@ -67,8 +67,12 @@ pub struct TopicTailRequest {
 impl TopicTailRequest {
     /// Whether a record that was read is returned.
     pub fn matches(&self, record: &DisplayRecord) -> bool {
-        let is_hidden = self.hides_aborted && record.transaction == RecordTransaction::Aborted;
-        !is_hidden && self.query.matches(record)
+        !self.hides(record) && self.query.matches(record)
+    }
+
+    /// Whether a record is left out, whatever the query is.
+    pub fn hides(&self, record: &DisplayRecord) -> bool {
+        self.hides_aborted && record.transaction == RecordTransaction::Aborted
     }
 }
 

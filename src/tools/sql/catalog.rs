@@ -6,8 +6,9 @@
 
 use super::context::SqlContext;
 use super::name_clashes::{self, TOPIC_SCHEMA};
-use super::statement::{quote_identifier, sqlite_error_message};
-use super::{QueryError, csv_table, hints, system_tables, system_vtab};
+use super::statement::{quote_identifier, reads_table, sqlite_error_message, tokenize};
+use super::text_cells::FileTextCells;
+use super::{QueryError, csv_table, hints, key_comparisons, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use kafkarium_base::spelling::most_similar_name;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -37,6 +38,10 @@ pub(super) struct TableCatalog {
     tables: BTreeSet<String>,
     /// Topics that are tables in the schema `topic`, because a statement has named them with it.
     qualified_tables: BTreeSet<String>,
+    /// The cells of the loaded files with which SQLite cannot calculate.
+    text_cells: Vec<FileTextCells>,
+    /// The columns of those files whose text is compared by its value.
+    by_value_columns: Vec<String>,
     /// Whether a statement has run since the end offsets were requested.
     is_stale: bool,
 }
@@ -49,6 +54,8 @@ impl TableCatalog {
             topics: None,
             tables: BTreeSet::new(),
             qualified_tables: BTreeSet::new(),
+            text_cells: Vec::new(),
+            by_value_columns: Vec::new(),
             is_stale: false,
         }
     }
@@ -80,12 +87,50 @@ impl TableCatalog {
         self.tables.contains(name) || self.qualified_tables.contains(name)
     }
 
+    /// Whether the cluster answers, and has a topic of this name.
+    pub(crate) fn is_topic(&mut self, name: &str) -> bool {
+        validate_name(name).is_ok()
+            && self.get_or_fetch_topics().is_ok_and(|topics| topics.contains_key(name))
+    }
+
+    /// The topics that a statement reads. There are none if it reads another table too.
+    pub(crate) fn source_topics(
+        &self,
+        db: &Connection,
+        statement: &str,
+    ) -> rusqlite::Result<Vec<String>> {
+        let tokens = tokenize(statement);
+        let mut tables = db.prepare_cached(
+            "select name from sqlite_schema union select name from temp.sqlite_schema",
+        )?;
+        for name in tables.query_map([], |row| row.get::<_, String>(0))? {
+            let name = name?;
+            if !self.tables.contains(&name) && reads_table(&tokens, &name) {
+                return Ok(Vec::new());
+            }
+        }
+
+        let topics = self.tables.union(&self.qualified_tables);
+        Ok(topics.filter(|name| reads_table(&tokens, name)).cloned().collect())
+    }
+
+    /// Fails if a statement calculates with a column of a file that has other text than numbers.
+    pub(crate) fn check_calculations(&self, statement: &str) -> Result<(), String> {
+        let tokens = tokenize(statement);
+        self.text_cells.iter().try_for_each(|file| file.check(&tokens))
+    }
+
+    /// See [`key_comparisons::compare_keys_as_text`].
+    pub(crate) fn compare_keys_as_text(&self, statement: &str) -> Option<String> {
+        key_comparisons::compare_keys_as_text(statement, &self.by_value_columns)
+    }
+
     /// Whether a name means a file: there is one, and it is not that of a topic, or ends as that of
     /// a table.
     ///
     /// # Errors
     /// If it is unknown whether there is such a topic.
-    fn means_file(&mut self, name: &str) -> Result<bool, QueryError> {
+    pub(crate) fn means_file(&mut self, name: &str) -> Result<bool, QueryError> {
         if !Path::new(name).is_file() {
             return Ok(false);
         }
@@ -99,7 +144,7 @@ impl TableCatalog {
     /// The statements with the schema `topic` before each target of an insert that a file hides.
     ///
     /// # Errors
-    /// If it is unknown whether there is such a topic, or if rows for a file would be lost unread.
+    /// If it is unknown whether there is such a topic.
     pub(crate) fn qualify_insert_targets(
         &mut self,
         db: &Connection,
@@ -107,23 +152,12 @@ impl TableCatalog {
     ) -> Result<String, QueryError> {
         let mut qualified = sql.to_owned();
         for (offset, name) in name_clashes::insert_targets(sql).into_iter().rev() {
-            if db.table_exists(Some("main"), name.as_str())? || !self.means_file(&name)? {
-                continue;
-            }
-
-            let is_topic = validate_name(&name).is_ok()
-                && self.get_or_fetch_topics().is_ok_and(|topics| topics.contains_key(&name));
-            if is_topic {
+            if !db.table_exists(Some("main"), name.as_str())?
+                && self.means_file(&name)?
+                && self.is_topic(&name)
+            {
                 qualified.insert_str(offset, &format!(" {TOPIC_SCHEMA}."));
-                continue;
             }
-
-            let loss = format!("{name} is a file and no topic, so the inserted rows are not saved");
-            if !name_clashes::is_read_by_later_statement(&sql[offset..], &name) {
-                let remedy = "create the topic, or write a file with --output csv";
-                return Err(format!("{loss}: {remedy}").into());
-            }
-            self.shared.monitor.warn(loss);
         }
         Ok(qualified)
     }
@@ -191,8 +225,11 @@ impl TableCatalog {
             ));
         }
 
-        csv_table::load_csv(db, name, Path::new(name))
-            .map_err(|reason| format!("{name}: {reason}").into())
+        let loaded = csv_table::load_csv(db, name, Path::new(name))
+            .map_err(|reason| format!("{name}: {reason}"))?;
+        self.text_cells.push(FileTextCells { file: name.to_owned(), columns: loaded.text_cells });
+        self.by_value_columns.extend(loaded.by_value_columns);
+        Ok(())
     }
 
     /// Creates the table `topic.NAME`, which is the topic even if a file has its name.

@@ -10,12 +10,16 @@ use super::range::TopicScanRange;
 use super::spool::SqlJoinTopicCache;
 use super::topic_reader::{PartitionOffsetRanges, TopicScanReader};
 use super::writer::{self, InsertWriter};
+use kafkarium_admin::{Transport, topic_copy};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::records::Record;
 use kafkarium_schemas::wire;
+use kafkarium_tasks::retention_guard::RetentionGuard;
+use rusqlite::types::ValueRef;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -53,6 +57,14 @@ pub(super) struct RunningSqlStatementState {
     pub holds_inserts: bool,
     /// Inserted records that [`SqlContext::commit_inserts`] writes.
     pub held: Option<HeldRecords>,
+    /// Whether a row may be older than the retention of its topic.
+    pub allows_old_records: bool,
+    /// The topics that the statement reads; empty if it reads another table too.
+    pub source_topics: Vec<String>,
+    /// The guard of each topic that the statement has given a timestamp, if one applies.
+    retention_guards: BTreeMap<String, Option<RetentionGuard>>,
+    /// Whether a row for a topic has arrived since the last commit.
+    is_inserting: bool,
     /// Records that were inserted so far.
     inserted: u64,
 }
@@ -130,6 +142,7 @@ impl SqlContext {
         let mut state = lock_unpoisoned(&self.state);
         state.spools.clear();
         state.projected_fields = None;
+        state.retention_guards.clear();
         state.insert_target = SqlInsertDestination::Empty;
     }
 
@@ -186,8 +199,55 @@ impl SqlContext {
         Ok(spool)
     }
 
+    /// Checks and encodes a row that is inserted into a topic, and queues its record.
+    pub(super) fn insert_row(&self, topic: &str, cells: &[ValueRef<'_>]) -> Result<(), String> {
+        lock_unpoisoned(&self.state).is_inserting = true;
+        let mut record = writer::row_to_record(topic, cells)?;
+        self.decoder.encode(&mut record, cells)?;
+        if writer::has_timestamp(cells) {
+            self.check_retention(&record)?;
+        }
+        self.enqueue_insert(record)
+    }
+
+    /// Fails if the topic of a record would soon delete it, and keeps less than its source.
+    fn check_retention(&self, record: &ProducerRecord) -> Result<(), String> {
+        let mut state = lock_unpoisoned(&self.state);
+        if state.allows_old_records {
+            return Ok(());
+        }
+        if !state.retention_guards.contains_key(&record.topic) {
+            let guard = self.fetch_retention_guard(&record.topic, &state.source_topics);
+            state.retention_guards.insert(record.topic.clone(), guard);
+        }
+
+        match &state.retention_guards[&record.topic] {
+            Some(guard) => guard.check(record.timestamp_ms, self.query_start_ms()),
+            None => Ok(()),
+        }
+    }
+
+    /// The guard for rows from these topics. `None` also if the settings cannot be read.
+    fn fetch_retention_guard(&self, topic: &str, sources: &[String]) -> Option<RetentionGuard> {
+        let mut transport =
+            TcpTransport::from_config(self.config.clone()).ok()?.with_failover_timeout();
+        // While ZooKeeper is down, the request would block a thread of the broker.
+        if transport.may_use_zookeeper() {
+            return None;
+        }
+
+        let mut names = vec![topic.to_owned()];
+        names.extend(sources.iter().filter(|source| *source != topic).cloned());
+        let settings = topic_copy::fetch_readable_configs(&names, &mut transport).ok()?;
+        let guard = RetentionGuard::for_topic(topic, settings.get(topic)?)?;
+
+        let applies = sources.is_empty()
+            || sources.iter().any(|source| guard.applies_to_source(settings.get(source)));
+        applies.then_some(guard)
+    }
+
     /// Queues an inserted record for writing.
-    pub(super) fn enqueue_insert(&self, mut record: ProducerRecord) -> Result<(), String> {
+    fn enqueue_insert(&self, mut record: ProducerRecord) -> Result<(), String> {
         if self.config.is_read_only {
             return Err("the cluster is read-only: its entry in clusters.toml has read-only = \
                         true"
@@ -243,9 +303,29 @@ impl SqlContext {
             held.release(|record| self.write_record(record))?;
         }
 
+        lock_unpoisoned(&self.state).is_inserting = false;
         match std::mem::take(&mut lock_unpoisoned(&self.state).insert_target) {
             SqlInsertDestination::Empty | SqlInsertDestination::Collected(_) => Ok(None),
             SqlInsertDestination::Cluster(writer) => writer.finish(&self.runtime).map(Some),
         }
+    }
+
+    /// Drops the uncommitted records of a statement that has failed. If it has inserted into a
+    /// topic, it returns the end of a sentence about the committed ones.
+    pub(super) fn abandon_inserts(&self) -> Option<String> {
+        let mut state = lock_unpoisoned(&self.state);
+        let was_inserting = std::mem::take(&mut state.is_inserting);
+        let target = std::mem::take(&mut state.insert_target);
+        drop(state);
+
+        let SqlInsertDestination::Cluster(writer) = target else {
+            return was_inserting.then(|| "no record is written".to_owned());
+        };
+        Some(match writer.abandon(&self.runtime) {
+            Ok(0) => "no record is written".to_owned(),
+            Ok(1) => "1 record was written".to_owned(),
+            Ok(written) => format!("{written} records were written"),
+            Err(reason) => reason,
+        })
     }
 }

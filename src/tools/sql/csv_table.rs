@@ -3,7 +3,8 @@
 //!
 //! Invariant: a cell is a number only if no digit is lost. The code `1E3` and the version `1.10`
 //! stay text, and so does the rest of their column, which is then compared and sorted by value
-//! ([`DIGITS_COLLATION`]). An empty cell is null, and everything else is text, such as `007`.
+//! ([`DIGITS_COLLATION`]). A column with a code such as `007` is text too, whose cells equal only
+//! the same text ([`CODES_COLLATION`]). An empty cell is null.
 //!
 //! A column with numbers has the type `integer` if that changes no cell. SQLite then compares it
 //! with text, such as the keys of a topic, by value.
@@ -11,9 +12,10 @@
 //! If a comma is not the separator, it can be the decimal sign, in a column that has only such
 //! numbers.
 //!
-//! Not here: rows and decimal signs (`kafkarium_text`).
+//! Not here: rows and decimal signs (`kafkarium_text`), and calculations with text (`text_cells`).
 
 use super::statement::{quote_identifier, sqlite_error_message};
+use super::text_cells::ColumnTextCells;
 use kafkarium_command::decimal::Decimal;
 use kafkarium_text::{
     ByteRecord, CsvNumberStats, CsvRowReader, MixedCsvSeparatorPolicy, column_name, decode_utf8,
@@ -28,6 +30,9 @@ use std::path::Path;
 
 /// Compares text that is a number by its value, and before all other text.
 const DIGITS_COLLATION: &str = "digits";
+/// The same order, in which `007` and `7` differ. So a join finds the same rows whichever of its
+/// sides gives the collation.
+const CODES_COLLATION: &str = "codes";
 
 /// What the cells of a column have in common.
 #[derive(Debug, Clone, Copy, Default)]
@@ -35,11 +40,15 @@ struct CsvColumnStats {
     numbers: CsvNumberStats,
     /// Some cells would lose digits as numbers.
     loses_digits: bool,
+    /// Some cells are codes that SQLite could read as numbers, such as `007`, `+41` or `1E3`.
+    has_codes: bool,
+    /// Some cells are numbers with a point or a sign whose digits would change, such as `1.10`.
+    has_amounts: bool,
     has_cells: bool,
     /// Some cells are numbers.
     has_numbers: bool,
-    /// The type `integer` would change some cells.
-    changes_as_integer: bool,
+    /// Some cells are reals that the type `integer` would change.
+    has_whole_reals: bool,
 }
 
 /// How the cells of a column are converted.
@@ -51,6 +60,8 @@ enum CsvCellConversion {
     DecimalComma,
     /// The cells stay text, so that no digit is lost.
     Digits { is_comma: bool },
+    /// The cells stay text, and equal only the same text.
+    Codes,
 }
 
 impl CsvColumnStats {
@@ -69,29 +80,37 @@ impl CsvColumnStats {
         };
         self.loses_digits |= number.is_some_and(|number| parse_lossless_number(&number).is_none());
 
-        // SQLite turns whole reals into integers, and all text that looks like a number too.
-        let value = parse_lossless_number(cell);
-        self.has_numbers |= value.is_some();
-        self.changes_as_integer |= match value {
-            Some(Value::Real(number)) => number.fract() == 0.0,
-            Some(_) => false,
-            None => {
-                cell.trim().parse::<f64>().is_ok() && cell.bytes().any(|byte| byte.is_ascii_digit())
+        match parse_lossless_number(cell) {
+            Some(value) => {
+                self.has_numbers = true;
+                self.has_whole_reals |= matches!(value, Value::Real(real) if real.fract() == 0.0);
             }
-        };
+            None if looks_like_number(cell) => {
+                // An amount such as `1.10` or `1e-05` is compared by its value.
+                let is_amount = Decimal::parse(cell).is_some() && cell.contains(['.', '-', '+']);
+                self.has_codes |= !is_amount;
+                self.has_amounts |= is_amount;
+            }
+            None => {}
+        }
     }
 
     fn cell_conversion(self, separator: u8) -> CsvCellConversion {
         let is_comma = self.numbers.uses_decimal_comma(separator);
-        match (self.loses_digits, is_comma) {
-            (true, true) => CsvCellConversion::Digits { is_comma },
-            (true, false) if self.numbers.fits_decimal_point() => {
-                CsvCellConversion::Digits { is_comma }
-            }
-            (false, true) => CsvCellConversion::DecimalComma,
-            _ => CsvCellConversion::PerCell,
+        match is_comma {
+            true if self.loses_digits => CsvCellConversion::Digits { is_comma },
+            true => CsvCellConversion::DecimalComma,
+            false if self.has_codes => CsvCellConversion::Codes,
+            false if self.has_amounts => CsvCellConversion::Digits { is_comma },
+            false => CsvCellConversion::PerCell,
         }
     }
+}
+
+/// Whether SQLite reads a whole cell as a number where it needs one.
+fn looks_like_number(cell: &str) -> bool {
+    // Rust also reads `inf` and `nan`.
+    cell.trim().parse::<f64>().is_ok() && cell.bytes().any(|byte| byte.is_ascii_digit())
 }
 
 /// The SQLite number that prints as exactly this text.
@@ -115,16 +134,30 @@ fn cell_value(cell: &str, column_type: CsvCellConversion) -> Value {
 
     match column_type {
         _ if cell.is_empty() => Value::Null,
-        CsvCellConversion::Digits { .. } => Value::Text(number.into_owned()),
+        CsvCellConversion::Digits { .. } | CsvCellConversion::Codes => {
+            Value::Text(number.into_owned())
+        }
         _ => parse_lossless_number(&number).unwrap_or_else(|| Value::Text(number.into_owned())),
     }
+}
+
+/// What statements have to observe about the columns of a loaded file.
+pub(super) struct LoadedCsvColumns {
+    /// The name of each column, and its cells that are not numbers.
+    pub text_cells: Vec<(String, ColumnTextCells)>,
+    /// The names of those whose text is compared by its value.
+    pub by_value_columns: Vec<String>,
 }
 
 /// Puts a file into a temporary table.
 ///
 /// # Errors
 /// Why it cannot be read, with the line.
-pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), String> {
+pub(super) fn load_csv(
+    db: &Connection,
+    name: &str,
+    path: &Path,
+) -> Result<LoadedCsvColumns, String> {
     let open = || {
         CsvRowReader::open(
             File::open(path).map_err(|error| error.to_string())?,
@@ -153,6 +186,8 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
 
     let failed = |error: rusqlite::Error| sqlite_error_message(&error);
     db.create_collation(DIGITS_COLLATION, compare_numeric).map_err(failed)?;
+    let compare_codes = |one: &str, other: &str| compare_numeric(one, other).then(one.cmp(other));
+    db.create_collation(CODES_COLLATION, compare_codes).map_err(failed)?;
     let table = quote_identifier(name);
     db.execute_batch(&format!("create temp table {table} ({})", declared.join(", ")))
         .map_err(failed)?;
@@ -161,15 +196,30 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
     let mut insert =
         db.prepare(&format!("insert into temp.{table} values ({placeholders})")).map_err(failed)?;
     let mut row: Vec<Value> = Vec::with_capacity(declared.len());
+    let mut text_cells = vec![ColumnTextCells::default(); titles.len()];
     for_each_cell(&mut open()?, |position, cell| {
         if position.title.is_none() && is_used[position.column] {
-            row.push(cell_value(cell, column_types[position.column]));
+            let value = cell_value(cell, column_types[position.column]);
+            if let Value::Text(text) = &value
+                && !looks_like_number(text)
+            {
+                text_cells[position.column].observe(position.line, text);
+            }
+
+            row.push(value);
             if row.len() == declared.len() {
                 insert.execute(params_from_iter(row.drain(..))).map_err(failed)?;
             }
         }
         Ok(())
-    })
+    })?;
+
+    let names = titles.iter().enumerate().map(|(index, title)| name_column(index, title));
+    let by_value_columns = (names.clone().zip(column_types))
+        .filter(|(_, conversion)| matches!(conversion, CsvCellConversion::Digits { .. }))
+        .map(|(name, _)| name)
+        .collect();
+    Ok(LoadedCsvColumns { text_cells: names.zip(text_cells).collect(), by_value_columns })
 }
 
 /// Reads all rows, and returns the titles of the columns and what their cells have in common.
@@ -205,29 +255,32 @@ fn scan_columns(
     Ok((titles, stats))
 }
 
-/// The definition of a column in `create table`. One without a title is named by its position.
+/// The name of a column. One without a title is named by its position.
+fn name_column(index: usize, title: &str) -> String {
+    if title.is_empty() { format!("column{}", index + 1) } else { title.to_owned() }
+}
+
+/// The definition of a column in `create table`.
 fn declare_column(
     index: usize,
     title: &str,
     stats: CsvColumnStats,
     conversion: CsvCellConversion,
 ) -> String {
-    let name = if title.is_empty() {
-        quote_identifier(&format!("column{}", index + 1))
-    } else {
-        quote_identifier(title)
-    };
+    let name = quote_identifier(&name_column(index, title));
     match conversion {
         CsvCellConversion::Digits { .. } => format!("{name} text collate {DIGITS_COLLATION}"),
-        CsvCellConversion::PerCell if stats.has_numbers && !stats.changes_as_integer => {
+        CsvCellConversion::Codes => format!("{name} text collate {CODES_COLLATION}"),
+        CsvCellConversion::PerCell if stats.has_numbers && !stats.has_whole_reals => {
             format!("{name} integer")
         }
         _ => name,
     }
 }
 
-/// A cell's column.
+/// A cell's line and column.
 struct CsvCellColumn<'a> {
+    line: u64,
     column: usize,
     /// The cell, if it is the name of a column.
     title: Option<&'a str>,
@@ -254,7 +307,7 @@ fn for_each_cell(
             // Spreadsheets leave empty cells at the end of a row out, and add some.
             let cell = decode_utf8(row.get(column).unwrap_or_default()).map_err(with_position)?;
             if column < width {
-                visit(CsvCellColumn { column, title: is_header.then_some(cell) }, cell)
+                visit(CsvCellColumn { line, column, title: is_header.then_some(cell) }, cell)
                     .map_err(with_position)?;
             } else if !cell.is_empty() {
                 return Err(with_position(format!("`{cell}` has no column name in the header")));
@@ -302,7 +355,7 @@ mod tests {
             &utf16,
         ] {
             let sql = "select group_concat(city || typeof(zip) || typeof(people), '|') from t";
-            let expected = Ok("Berlintextinteger|Zürich, CHintegerreal");
+            let expected = Ok("Berlintextinteger|Zürich, CHtextreal");
             assert_eq!(query_csv(saved, sql).as_deref(), expected, "{}", String::from_utf8_lossy(saved));
         }
     }
@@ -345,16 +398,16 @@ mod tests {
     }
 
     #[test]
-    fn numbers_equal_their_text_if_the_type_integer_changes_no_cell() {
+    fn a_cell_equals_its_text_in_a_column_of_integers_and_in_one_of_codes() {
         let sql = "select group_concat(quote(a), ' ') || ': ' || \
                    (select count(*) from t where a = cast(1 as text)) from t";
         for (cells, expected) in [
             ("1\n2\nA3\n1.5\ninf", "1 2 'A3' 1.5 'inf': 1"),
-            ("1\n0815\nA3", "1 '0815' 'A3': 0"),
+            ("1\n0815\nA3", "'1' '0815' 'A3': 1"),
             ("1\n2.0", "1 2.0: 0"),
-            ("1\n+2\nA3", "1 '+2' 'A3': 0"),
-            ("1\n\" 2\"\nA3", "1 ' 2' 'A3': 0"),
-            ("1\n1e999\nA3", "1 '1e999' 'A3': 0"),
+            ("1\n+2\nA3", "'1' '+2' 'A3': 1"),
+            ("1\n\" 2\"\nA3", "'1' ' 2' 'A3': 1"),
+            ("1\n1e999\nA3", "'1' '1e999' 'A3': 1"),
         ] {
             assert_eq!(query_csv(format!("a\n{cells}").as_bytes(), sql).as_deref(), Ok(expected));
         }

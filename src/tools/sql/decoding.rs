@@ -1,20 +1,19 @@
 //! Decodes the bytes of records to text for SQL, also with schemas, and encodes inserted records
 //! with schema files.
 //!
-//! Invariant: text is never inserted where the registry has a schema, because the topic's consumers
-//! could not decode it.
+//! Invariants: text is never inserted where the registry has a schema, because the topic's
+//! consumers could not decode it. A statement fails if the registry does not return a schema.
 
 use super::lock_unpoisoned;
 use bytes::Bytes;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_protocol::records::Record;
 pub(super) use kafkarium_schemas::KeyOrValue;
-use kafkarium_schemas::{TopicSchemas, wire};
+use kafkarium_schemas::{PlainTextGuard, TextRefusal, TopicSchemas, wire};
 use rusqlite::ToSql;
 use rusqlite::types::{Assign, ValueRef};
 use serde_json::json;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// A record's key or value as an SQL value.
@@ -47,23 +46,26 @@ impl ToSql for DecodedSqlValue<'_> {
 pub struct SqlValueDecoder {
     schemas: Option<Arc<TopicSchemas>>,
     schema_errors: Mutex<Option<(u64, String)>>,
-    /// Whether the registry has a subject, for those of the topics that got inserts.
-    subjects: Mutex<BTreeMap<String, Result<bool, String>>>,
+    text_guard: Option<PlainTextGuard>,
 }
 
 impl SqlValueDecoder {
     /// A decoder that uses schemas if there are any.
     pub fn new(schemas: Option<Arc<TopicSchemas>>) -> SqlValueDecoder {
-        SqlValueDecoder { schemas, ..SqlValueDecoder::default() }
+        let text_guard = schemas.clone().map(PlainTextGuard::new);
+        SqlValueDecoder { schemas, text_guard, ..SqlValueDecoder::default() }
     }
 
     /// Decodes the key or the value of a record of a topic.
+    ///
+    /// # Errors
+    /// If the registry does not return its schema.
     pub(super) fn decode_part<'a>(
         &self,
         topic: &str,
         part: KeyOrValue,
         record: &'a Record,
-    ) -> DecodedSqlValue<'a> {
+    ) -> Result<DecodedSqlValue<'a>, String> {
         let bytes = if part == KeyOrValue::Key { &record.key } else { &record.value };
         self.decode(topic, part, bytes.as_deref(), wire::id_header(&record.headers, part))
     }
@@ -75,13 +77,18 @@ impl SqlValueDecoder {
         part: KeyOrValue,
         bytes: Option<&'a [u8]>,
         id_header: Option<&Bytes>,
-    ) -> DecodedSqlValue<'a> {
-        let Some(bytes) = bytes else { return DecodedSqlValue::Null };
+    ) -> Result<DecodedSqlValue<'a>, String> {
+        let Some(bytes) = bytes else { return Ok(DecodedSqlValue::Null) };
+        if let Some(schemas) = &self.schemas {
+            schemas
+                .require_schema(topic, part, bytes, id_header)
+                .map_err(|error| error.to_string())?;
+        }
 
         let decoded =
             self.schemas.as_ref().and_then(|schemas| schemas.decode(topic, part, bytes, id_header));
         match decoded {
-            Some(Ok(text)) => return DecodedSqlValue::Text(Cow::Owned(text)),
+            Some(Ok(text)) => return Ok(DecodedSqlValue::Text(Cow::Owned(text))),
             // Errors of keys do not count: a binary number can begin like the prefix of a schema.
             Some(Err(reason)) if part == KeyOrValue::Value => {
                 let mut errors = lock_unpoisoned(&self.schema_errors);
@@ -91,53 +98,16 @@ impl SqlValueDecoder {
             _ => {}
         }
 
-        match std::str::from_utf8(bytes) {
+        Ok(match std::str::from_utf8(bytes) {
             Ok(text) => DecodedSqlValue::Text(Cow::Borrowed(text)),
             Err(_) => DecodedSqlValue::Blob(bytes),
-        }
-    }
-
-    /// Whether the keys or values of a topic have a schema in the registry, and no schema file.
-    /// The registry is asked once.
-    ///
-    /// # Errors
-    /// If it does not answer.
-    fn has_registered_schema(&self, topic: &str, part: KeyOrValue) -> Result<bool, String> {
-        let Some(schemas) = &self.schemas else { return Ok(false) };
-        let (Some(registry), None) = (&schemas.registry, schemas.file_serializer(topic, part))
-        else {
-            return Ok(false);
-        };
-
-        let mut subjects = lock_unpoisoned(&self.subjects);
-        let known =
-            subjects.entry(format!("{topic}-{}", part.name())).or_insert_with_key(|subject| {
-                registry.find_latest(subject).map(|latest| latest.is_some())
-            });
-        known.clone()
+        })
     }
 
     /// Whether [`SqlValueDecoder::encode`] refuses text for a topic.
     pub(super) fn refuses_text(&self, topic: &str) -> bool {
-        [KeyOrValue::Key, KeyOrValue::Value]
-            .into_iter()
-            .any(|part| self.has_registered_schema(topic, part) != Ok(false))
-    }
-
-    fn check_text_allowed(&self, topic: &str, part: KeyOrValue) -> Result<(), String> {
-        let name = part.name();
-        match self.has_registered_schema(topic, part) {
-            Ok(false) => Ok(()),
-            Ok(true) => Err(format!(
-                "{topic} has the registered schema {topic}-{name}, so its consumers cannot decode a \
-                 {name} that is text: with `--schema-registry none`, an insert copies the bytes of \
-                 records, and `kafkarium produce` encodes JSON with a registered schema"
-            )),
-            Err(reason) => Err(format!(
-                "it is unknown whether {topic} has a schema ({reason}): `--schema-registry none` \
-                 writes without that check"
-            )),
-        }
+        let Some(guard) = &self.text_guard else { return false };
+        KeyOrValue::BOTH.into_iter().any(|part| guard.may_refuse(topic, part))
     }
 
     /// Encodes the key and the value of an inserted record with the schema files of its topic.
@@ -150,7 +120,9 @@ impl SqlValueDecoder {
         record: &mut ProducerRecord,
         cells: &[ValueRef<'_>],
     ) -> Result<(), String> {
-        let (Some(schemas), [_, _, _, key, value, ..]) = (&self.schemas, cells) else {
+        let (Some(schemas), Some(text_guard), [_, _, _, key, value, ..]) =
+            (&self.schemas, &self.text_guard, cells)
+        else {
             return Ok(());
         };
 
@@ -160,10 +132,9 @@ impl SqlValueDecoder {
             if matches!(cell, ValueRef::Blob(_)) {
                 continue;
             }
-            // Encoded bytes are read as text if they happen to be UTF-8.
-            if bytes.as_deref().is_some_and(|text| wire::split_schema_id(text).is_none()) {
-                self.check_text_allowed(&record.topic, part)?;
-            }
+            text_guard
+                .check(&record.topic, part, bytes.as_deref(), &record.headers)
+                .map_err(|refusal| explain_refused_text(&refusal))?;
             schemas
                 .encode_in_place(&record.topic, part, bytes)
                 .map_err(|reason| format!("{}: {reason}", record.topic))?;
@@ -175,6 +146,18 @@ impl SqlValueDecoder {
     pub fn schema_errors(&self) -> Option<(u64, String)> {
         lock_unpoisoned(&self.schema_errors).clone()
     }
+}
+
+/// The error of an insert of text, with the options that help.
+fn explain_refused_text(refusal: &TextRefusal) -> String {
+    let remedy = match refusal {
+        TextRefusal::HasSchema { .. } => {
+            "with `--schema-registry none`, an insert copies the bytes of records, and `kafkarium \
+             produce` encodes JSON with a registered schema"
+        }
+        TextRefusal::Unknown { .. } => "`--schema-registry none` writes without that check",
+    };
+    format!("{refusal}: {remedy}")
 }
 
 /// A record as a row, with the columns that a query needs.
@@ -231,11 +214,11 @@ mod tests {
         let decoder = SqlValueDecoder::default();
         assert_eq!(
             decoder.decode("t", KeyOrValue::Value, Some(b"{\"a\":1}"), None),
-            DecodedSqlValue::Text("{\"a\":1}".into())
+            Ok(DecodedSqlValue::Text("{\"a\":1}".into()))
         );
         assert_eq!(
             decoder.decode("t", KeyOrValue::Key, Some(b"\xff\x00"), None),
-            DecodedSqlValue::Blob(b"\xff\x00")
+            Ok(DecodedSqlValue::Blob(b"\xff\x00"))
         );
     }
 

@@ -157,8 +157,8 @@ fn insert_records(
 ) -> Result<(), String> {
     while let Some((partition, records)) = reader.next_records()? {
         for record in &records {
-            let key = shared.decoder.decode_part(topic, KeyOrValue::Key, record);
-            let value = shared.decoder.decode_part(topic, KeyOrValue::Value, record);
+            let key = shared.decoder.decode_part(topic, KeyOrValue::Key, record)?;
+            let value = shared.decoder.decode_part(topic, KeyOrValue::Value, record)?;
             shared.monitor.count_record();
             shared.count_value_format(&value);
 

@@ -3,7 +3,8 @@
 //! `catalog.rs` creates the tables that a statement names, and `context.rs` has the state that they
 //! share. `json_operators.rs` evaluates `->` and `->>`, and `projection.rs` finds the fields that a
 //! statement reads. `writer.rs` writes inserted rows to topics, and `held_records.rs` keeps those
-//! that have to wait.
+//! that have to wait. `unsaved_changes.rs` and `text_cells.rs` refuse statements that would succeed
+//! without an effect, or with a wrong result.
 //!
 //! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the
 //! [`SqlSession`] has another thread for its clients.
@@ -31,6 +32,7 @@ mod joins;
 mod json_each;
 mod json_index;
 mod json_operators;
+mod key_comparisons;
 mod math;
 mod monitor;
 mod name_clashes;
@@ -42,7 +44,9 @@ mod statement;
 mod system_tables;
 mod system_vtab;
 mod table;
+mod text_cells;
 mod topic_reader;
+mod unsaved_changes;
 mod writer;
 
 pub use monitor::{QueryProgress, SqlQueryProgressHandle};
@@ -145,6 +149,8 @@ pub struct SqlSession {
     system_tables: Arc<SystemTableCache>,
     /// Why no statement may insert into a topic, if none may.
     insert_refusal: Option<String>,
+    /// Whether the database is a file that outlasts the session.
+    has_file: bool,
     // Dropped last: the other fields have tasks on it.
     _runtime: Runtime,
 }
@@ -199,6 +205,7 @@ impl SqlSession {
             shared,
             system_tables,
             insert_refusal: None,
+            has_file: file.is_some(),
             _runtime: runtime,
         })
     }
@@ -219,12 +226,32 @@ impl SqlSession {
         lock_unpoisoned(&self.shared.state).holds_inserts = true;
     }
 
+    /// Lets inserts write rows that are older than the retention of their topic.
+    pub fn allow_old_records(&mut self) {
+        lock_unpoisoned(&self.shared.state).allows_old_records = true;
+    }
+
+    /// [`SqlSession::run`] for the only statements of a session.
+    ///
+    /// # Errors
+    /// Also, before any statement runs, if a change is neither saved nor read by a later one.
+    pub fn run_script(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+        let sql = &self.catalog.qualify_insert_targets(&self.db, sql)?;
+        for warning in
+            unsaved_changes::check_changes(sql, &self.db, self.has_file, &mut self.catalog)?
+        {
+            self.shared.monitor.warn(warning);
+        }
+        self.run_if_allowed(sql, rows, |_| true)
+    }
+
     /// Runs statements one after another and shows their results. Its [`SqlQueryProgressHandle`]
     /// can end it early, with a partial result.
     ///
     /// # Errors
     /// Why the first one that failed did.
     pub fn run(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+        let sql = &self.catalog.qualify_insert_targets(&self.db, sql)?;
         self.run_if_allowed(sql, rows, |_| true)
     }
 
@@ -248,7 +275,6 @@ impl SqlSession {
         rows: &mut dyn RowSink,
         may_run: fn(&Statement<'_>) -> bool,
     ) -> Result<(), QueryError> {
-        let sql = &self.catalog.qualify_insert_targets(&self.db, sql)?;
         let mut batch = Batch::new(&self.db, sql);
         let mut rollbacks_left = count_rollbacks(sql);
         // An earlier run that has failed may have left some.
@@ -256,7 +282,7 @@ impl SqlSession {
 
         while !self.shared.monitor.is_result_partial() {
             self.system_tables.clear();
-            let Some(statement) =
+            let Some(mut statement) =
                 prepare_next_statement(&mut batch, &self.db, sql, &mut self.catalog)?
             else {
                 break;
@@ -270,7 +296,17 @@ impl SqlSession {
 
             self.shared.begin_statement(sql);
             self.catalog.refresh_offsets().map_err(QueryError::Query)?;
-            let text = statement.expanded_sql().unwrap_or_default();
+            let mut text = statement.expanded_sql().unwrap_or_default();
+            self.catalog.check_calculations(&text)?;
+            if let Some(changed) = self.catalog.compare_keys_as_text(&text) {
+                statement = self.db.prepare(&changed)?;
+                text = changed;
+            }
+            if !statement.readonly() {
+                lock_unpoisoned(&self.shared.state).source_topics =
+                    self.catalog.source_topics(&self.db, &text)?;
+            }
+
             rollbacks_left = rollbacks_left.saturating_sub(count_rollbacks(&text));
             let rollback_refusal = (rollbacks_left > 0).then(|| ROLLBACK_REFUSAL.to_owned());
             lock_unpoisoned(&self.shared.state).insert_refusal =
@@ -285,12 +321,15 @@ impl SqlSession {
             )?;
 
             let is_read_only = statement.readonly();
-            let result = execute(statement, rows);
+            let mut result = execute(statement, rows);
             let gaps = self.shared.monitor.take_gaps();
             materialized.restore_virtual_tables(&self.db)?;
             if result.is_err() {
                 // Uncommitted records must not be committed later.
-                self.shared.begin_statement(sql);
+                let written = self.shared.abandon_inserts();
+                if let (Err(QueryError::Query(reason)), Some(written)) = (&mut result, written) {
+                    *reason += &format!("; {written}");
+                }
             }
 
             // A closed pipe is no failure only for statements that do nothing but print.

@@ -3,7 +3,7 @@
 //! If such a name ends as that of a table, it alone is the file, and `topic.NAME` is the topic. An
 //! insert goes to the topic, so its target gets that schema before SQLite reads the text.
 
-use super::statement::{tokenize, unquote};
+use super::statement::{is_any_of, tokenize, unquote};
 
 /// The schema of the topics that a statement names with it.
 pub(super) const TOPIC_SCHEMA: &str = "topic";
@@ -16,10 +16,6 @@ fn bare_names_after(sql: &str, is_before: impl Fn(&str, &str) -> bool) -> Vec<&s
     found.filter(|(before, token)| is_before(before, token)).map(|(_, token)| token).collect()
 }
 
-fn is_any_of(token: &str, words: &[&str]) -> bool {
-    words.iter().any(|word| token.eq_ignore_ascii_case(word))
-}
-
 /// The targets of the inserts without a schema, each with its byte offset in the text. Tables that
 /// the statements create themselves are left out.
 pub(super) fn insert_targets(sql: &str) -> Vec<(usize, String)> {
@@ -30,13 +26,6 @@ pub(super) fn insert_targets(sql: &str) -> Vec<(usize, String)> {
     let offset_of = |token: &str| token.as_ptr().addr() - sql.as_ptr().addr();
     let named = targets.into_iter().map(|token| (offset_of(token), unquote(token).into_owned()));
     named.filter(|(_, name)| !created.iter().any(|own| unquote(own) == **name)).collect()
-}
-
-/// Whether a statement after the first one may read a table of this name.
-pub(super) fn is_read_by_later_statement(sql: &str, name: &str) -> bool {
-    let tokens = tokenize(sql);
-    let first_end = tokens.iter().position(|token| *token == ";").unwrap_or(tokens.len());
-    names_apart_from_inserts(&tokens[first_end..], name)
 }
 
 /// Whether the tokens have a name anywhere but as the target of an insert.

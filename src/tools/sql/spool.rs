@@ -8,6 +8,7 @@ use super::topic_reader::TopicScanReader;
 use bytes::Bytes;
 use rusqlite::types::Value;
 use rusqlite::{Connection, params};
+use std::collections::BTreeSet;
 
 /// Rows that are fetched at once.
 const PAGE_ROWS: usize = 500;
@@ -16,13 +17,14 @@ const PAGE_ROWS: usize = 500;
 #[derive(Debug)]
 pub(super) struct SqlJoinTopicCache {
     db: Connection,
-    has_index: bool,
+    /// The columns that have an index.
+    indexed: BTreeSet<&'static str>,
 }
 
 /// The position of a reader.
 #[derive(Debug)]
 pub(super) struct SqlTopicCacheCursor {
-    /// Only records with this key.
+    /// Only records whose key can equal this value.
     pub key: Option<Value>,
     /// The last row that was read.
     pub row: i64,
@@ -46,7 +48,7 @@ impl SqlJoinTopicCache {
         let db = Connection::open("").map_err(temp_file_error)?;
         let make = "pragma journal_mode = off; pragma synchronous = off;
             create table record (key text, partition, offset, timestamp, raw_key, raw_value, \
-                    headers, key_id, value_id); begin";
+                    headers, key_id, value_id, key_number numeric as (key)); begin";
         db.execute_batch(make).map_err(temp_file_error)?;
 
         let insert = "insert into record values (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)";
@@ -55,7 +57,7 @@ impl SqlJoinTopicCache {
             for record in records {
                 let raw_key = record.key.as_deref();
                 let raw_value = record.value.as_deref();
-                let key = decoder.decode_part(topic, KeyOrValue::Key, &record);
+                let key = decoder.decode_part(topic, KeyOrValue::Key, &record)?;
                 let headers = super::decoding::headers_to_json(&record.headers);
                 let id_headers = super::decoding::id_headers(&record);
                 let [key_id, value_id] = id_headers.each_ref().map(Option::as_deref);
@@ -75,7 +77,7 @@ impl SqlJoinTopicCache {
         }
 
         db.execute_batch("commit").map_err(temp_file_error)?;
-        Ok(SqlJoinTopicCache { db, has_index: false })
+        Ok(SqlJoinTopicCache { db, indexed: BTreeSet::new() })
     }
 
     /// Returns the next rows after a cursor, and advances it.
@@ -94,12 +96,18 @@ impl SqlJoinTopicCache {
         &mut self,
         position: &mut SqlTopicCacheCursor,
     ) -> rusqlite::Result<Vec<SqlRecordRow>> {
-        if position.key.is_some() && !self.has_index {
-            self.db.execute_batch("create index by_key on record (key)")?;
-            self.has_index = true;
+        // SQLite compares a key with a column of numbers by value, so that `007` equals 7. It
+        // checks each row again, and drops those that another kind of comparison does not take.
+        let is_number = matches!(position.key, Some(Value::Integer(_) | Value::Real(_)));
+        let column = if is_number { "key_number" } else { "key" };
+        if position.key.is_some() && self.indexed.insert(column) {
+            self.db.execute_batch(&format!("create index by_{column} on record ({column})"))?;
         }
 
-        let condition = if position.key.is_some() { "key = ?2 and" } else { "?2 is null and" };
+        let condition = match position.key {
+            Some(_) => format!("{column} = ?2 and"),
+            None => "?2 is null and".to_owned(),
+        };
         let columns =
             "rowid, partition, offset, timestamp, raw_key, raw_value, headers, key_id, value_id";
         let sql = format!(

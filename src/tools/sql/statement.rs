@@ -66,6 +66,21 @@ pub(super) fn tokenize(sql: &str) -> Vec<&str> {
     tokens
 }
 
+/// Whether a token is one of these keywords or signs.
+pub(super) fn is_any_of(token: &str, words: &[&str]) -> bool {
+    words.iter().any(|word| token.eq_ignore_ascii_case(word))
+}
+
+/// Whether the tokens of a statement have a name at a place where a table can be read.
+pub(super) fn reads_table(tokens: &[&str], name: &str) -> bool {
+    (1..tokens.len()).any(|at| {
+        let is_qualified = tokens[at - 1] == "." && at > 2;
+        let before = tokens[if is_qualified { at - 3 } else { at - 1 }];
+        is_any_of(before, &["from", "join", "in", ",", "("])
+            && unquote(tokens[at]).eq_ignore_ascii_case(name)
+    })
+}
+
 /// How many of the statements are a `rollback`, also to a savepoint.
 pub(super) fn count_rollbacks(sql: &str) -> usize {
     let tokens = tokenize(sql);

@@ -8,10 +8,10 @@
 
 use super::context::SqlContext;
 use super::decoding::{DecodedSqlValue, KeyOrValue, SqlRecordRow};
+use super::lock_unpoisoned;
 use super::range::{self, OFFSET_COLUMN, PARTITION_COLUMN, TIMESTAMP_COLUMN, TopicScanRange};
 use super::spool::{SqlJoinTopicCache, SqlTopicCacheCursor};
 use super::topic_reader::TopicScanReader;
-use super::{lock_unpoisoned, writer};
 use kafkarium_protocol::records::Record;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
 use rusqlite::types::{Value, ValueRef};
@@ -165,9 +165,7 @@ impl UpdateVTab for TopicVirtualTable {
     fn insert(&mut self, values: &Inserts<'_>) -> Result<i64> {
         // Behind the old and the new row number come the columns.
         let cells: Vec<ValueRef<'_>> = values.iter().skip(2).collect();
-        let mut record = writer::row_to_record(&self.topic, &cells).map_err(module_error)?;
-        self.shared.decoder.encode(&mut record, &cells).map_err(module_error)?;
-        self.shared.enqueue_insert(record).map_err(module_error)?;
+        self.shared.insert_row(&self.topic, &cells).map_err(module_error)?;
         Ok(0)
     }
 
@@ -243,23 +241,27 @@ impl SqlTopicTableCursor {
     }
 
     /// The value of a row as the statement needs it; `None` if it is null or stays in bytes.
-    fn decode_value(&self, row: &SqlRecordRow) -> Option<String> {
-        let value = self.shared.decoder.decode(
-            &self.topic,
-            KeyOrValue::Value,
-            row.value.as_deref(),
-            row.id_headers[1].as_ref(),
-        );
+    fn decode_value(&self, row: &SqlRecordRow) -> Result<Option<String>> {
+        let value = self
+            .shared
+            .decoder
+            .decode(
+                &self.topic,
+                KeyOrValue::Value,
+                row.value.as_deref(),
+                row.id_headers[1].as_ref(),
+            )
+            .map_err(module_error)?;
         self.shared.count_value_format(&value);
-        let DecodedSqlValue::Text(text) = value else { return None };
+        let DecodedSqlValue::Text(text) = value else { return Ok(None) };
 
         if let Some(fields) = &self.projected_fields
             && let Some(index) = lock_unpoisoned(&self.shared.json_indexes).get(&text)
             && let Some(projected) = index.project(fields)
         {
-            return Some(projected);
+            return Ok(Some(projected));
         }
-        Some(text.into_owned())
+        Ok(Some(text.into_owned()))
     }
 
     fn load_next_rows(&mut self) -> std::result::Result<(), String> {
@@ -336,16 +338,27 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
             PARTITION_COLUMN => context.set_result(row.partition),
             OFFSET_COLUMN => context.set_result(row.offset),
             TIMESTAMP_COLUMN => context.set_result(row.timestamp),
-            KEY_COLUMN => context.set_result(self.shared.decoder.decode(
-                &self.topic,
-                KeyOrValue::Key,
-                row.key.as_deref(),
-                row.id_headers[0].as_ref(),
-            )),
-            VALUE_COLUMN => match self.value_text.get_or_init(|| self.decode_value(row)) {
-                Some(text) => context.set_result(text),
-                None => context.set_result(row.value.as_deref()),
-            },
+            KEY_COLUMN => context.set_result(
+                self.shared
+                    .decoder
+                    .decode(
+                        &self.topic,
+                        KeyOrValue::Key,
+                        row.key.as_deref(),
+                        row.id_headers[0].as_ref(),
+                    )
+                    .map_err(module_error)?,
+            ),
+            VALUE_COLUMN => {
+                if self.value_text.get().is_none() {
+                    let text = self.decode_value(row)?;
+                    self.value_text.get_or_init(|| text);
+                }
+                match self.value_text.get() {
+                    Some(Some(text)) => context.set_result(text),
+                    _ => context.set_result(row.value.as_deref()),
+                }
+            }
             HEADERS_COLUMN => context.set_result(row.headers.as_deref()),
             _ => context.set_result(&*self.topic),
         }

@@ -106,6 +106,11 @@ pub(super) fn row_to_record(topic: &str, cells: &[ValueRef<'_>]) -> Result<Produ
     })
 }
 
+/// Whether a row has a timestamp of its own.
+pub(super) fn has_timestamp(cells: &[ValueRef<'_>]) -> bool {
+    matches!(cells, [_, _, ValueRef::Integer(_), ..])
+}
+
 /// Sets a record's partition, by its key or in turn.
 ///
 /// # Errors
@@ -196,6 +201,15 @@ impl InsertWriter {
     pub(crate) fn finish(self, runtime: &Handle) -> Result<u64, String> {
         // If it has ended, the result has the reason.
         let _ = self.commands.blocking_send(InsertWriterMessage::Finish);
+        self.abandon(runtime)
+    }
+
+    /// The same, but it drops the records that fill no transaction yet.
+    ///
+    /// # Errors
+    /// Why not all of the others are committed, and how many.
+    pub(crate) fn abandon(self, runtime: &Handle) -> Result<u64, String> {
+        drop(self.commands);
         runtime.block_on(self.task).unwrap_or_else(|error| Err(error.to_string()))
     }
 }

@@ -8,6 +8,7 @@
 //! Not here: which topics and records are copied (`plan`), reading and writing (`tasks::transfer`).
 
 mod changes;
+mod emptied;
 mod groups;
 mod lock;
 mod patterns;
@@ -17,23 +18,27 @@ mod progress;
 
 use crate::cli::common::output::{self, OutputFormat};
 use crate::cli::common::runtime::new_runtime;
+use crate::cli::common::schema_files::SchemaFileArgs;
 use crate::cli::common::signals::register_shutdown_flag;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::remote::connection::ConnectionArgs;
+use crate::cli::remote::registry_url::RegistryUrlArgs;
 use changes::{CopySourceChanges, CopySourceWatcher};
 use clap::Args;
 use groups::{GroupOffsetSync, OffsetSyncStopGuard, OffsetsByGroup};
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::copying::{CopyCheckpoint, PartitionCopySpec, TopicCopier};
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::Reply;
 use kafkarium_command::positions::NumericTime;
-use kafkarium_command::record_filter::{self, RecordFilter};
+use kafkarium_command::record_filter;
 use kafkarium_command::time::LocalTimeZone;
 use kafkarium_command::values::ConsumeStartPosition;
+use kafkarium_command::{Reply, quote_word};
 use kafkarium_net::topic_lock::GroupBackedTopicLock;
 use kafkarium_net::wall_ms;
+use kafkarium_tasks::filtering::RecordSelector;
 use kafkarium_tasks::transfer::CopyOrResendOutcome;
 use kafkarium_tasks::transfer::copy::{self, TopicCopyOptions};
 use lock::fetch_stored_progress;
@@ -56,7 +61,8 @@ const LONG_HELP: &str = "\
 The copy writes in transactions that also commit its progress. After an interruption, run the same \
                          command again: it resumes, and writes no record twice. Keys, headers, \
                          timestamps and partitions stay the same, offsets do not. Records of \
-                         aborted transactions are not copied.";
+                         aborted transactions are not copied. Schemas, by default those of the \
+                         source's registry, only decode records for --where.";
 
 /// Arguments of `copy`.
 #[derive(Debug, Args)]
@@ -107,6 +113,9 @@ pub(crate) struct CopyArgs {
     /// Append to topics that already have other records
     #[arg(long, help_heading = "Target")]
     append: bool,
+    /// Copy also records that are older than the target's retention, which soon deletes them
+    #[arg(long, short, help_heading = "Target")]
+    yes: bool,
     /// Continue after records that the source has deleted before they were copied [default: stop
     /// there]
     #[arg(long, help_heading = "Source")]
@@ -126,6 +135,10 @@ pub(crate) struct CopyArgs {
     /// the traffic
     #[arg(long, help_heading = "Connection")]
     insecure: bool,
+    #[command(flatten)]
+    schemas: RegistryUrlArgs,
+    #[command(flatten)]
+    schema_files: SchemaFileArgs,
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
@@ -145,6 +158,9 @@ fn parse_time(text: &str) -> Result<ConsumeStartPosition, String> {
     })
 }
 
+/// A number of records for each topic of the source.
+type RecordCounts = BTreeMap<String, u64>;
+
 /// Both clusters.
 struct SourceAndTargetClusters {
     from: ConnectionArgs,
@@ -155,20 +171,35 @@ impl CopyArgs {
     /// Copies until the end or an interrupt. With `--follow` it restarts after its records when the
     /// source gets new partitions or topics.
     pub(crate) fn run(&self) -> CliResult {
-        self.run_once()?;
+        let mut copied = RecordCounts::new();
+        self.run_once(&mut copied)?;
         while self.changes.take_restart_request() {
             output::print_notice(
                 "The original has other topics or partitions than before: the copy continues with \
                  them.",
             );
-            self.run_once()?;
+            self.run_once(&mut copied)?;
         }
         Ok(())
     }
 
+    /// The options with which another command reaches the target.
+    fn target_options(&self) -> String {
+        let option = if self.to.contains(':') { "-b" } else { "-c" };
+        let mut options = format!("{option} {}", quote_word(&self.to));
+        if let Some(file) = &self.to_config {
+            options += &format!(" --command-config {}", quote_word(&file.to_string_lossy()));
+        }
+        if self.insecure {
+            options += " --insecure";
+        }
+        options
+    }
+
     /// Plans the copy, creates the missing topics, copies the records from the stored checkpoints
-    /// on, and commits the offsets of the groups. A dry run only prints the plan.
-    fn run_once(&self) -> CliResult {
+    /// on, and commits the offsets of the groups. A dry run only prints the plan. It adds the
+    /// records that it writes to `copied`.
+    fn run_once(&self, copied: &mut RecordCounts) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
         let filter = record_filter::parse_record_filter(text, wall_ms(), &LocalTimeZone::UTC)
             .map_err(CliError::usage)?;
@@ -191,6 +222,11 @@ impl CopyArgs {
             )?,
         };
         clusters.to.check_writable()?;
+        let schemas = if self.condition.is_some() {
+            self.schemas.build_topic_schemas(&clusters.from, self.schema_files.load()?)?
+        } else {
+            None
+        };
         let plan = CrossClusterCopyPlan::build(self, &clusters.from, &clusters.to)?;
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
 
@@ -200,13 +236,36 @@ impl CopyArgs {
         if !self.append {
             plan.check_target_empty(&progress, self, &clusters.to)?;
         }
+        emptied::check_earlier_records(self, &plan, &progress, &clusters)?;
         let Some(lock) = lock else { return self.print_dry_run(&plan, &progress, &groups) };
 
         create_missing_topics(&plan, &clusters.to)?;
-        plan.warn_of_target_settings(&clusters.from, &clusters.to)?;
+        let options = TopicCopyOptions {
+            from: clusters.from.connection_config()?,
+            to: clusters.to.connection_config()?,
+            group: plan.group_id.clone(),
+            transactional_id: plan.transactional_id.clone(),
+            selector: Arc::new(RecordSelector::new(filter, schemas)),
+            retention_guards: plan.check_target_settings(self, &clusters.to)?,
+        };
         store_start_offsets(&plan, &progress, &lock, &clusters.to)?;
-        let (copies, end) = self.copy_with_offset_sync(&plan, &filter, &groups, &clusters, lock)?;
-        self.print_summary(&plan, &copies)?;
+        let (copies, end) =
+            self.copy_with_offset_sync(&plan, &options, &groups, &clusters, lock)?;
+
+        for (from, copy) in &copies {
+            let count = copy.progress.copied.saturating_sub(progress[from].0.copied);
+            *copied.entry(from.topic.clone()).or_default() += count;
+        }
+        self.print_summary(&plan, copied)?;
+        if end == CopyOrResendOutcome::Done
+            && let Some(warning) = options.selector.unseen_field_warning()
+        {
+            output::print_warning(&format!(
+                "{warning}. The next run continues after them, also with another schema, unless \
+                 you run {}",
+                emptied::format_reset_commands(self, &plan, plan.topics.iter())
+            ));
+        }
         if end == CopyOrResendOutcome::Interrupted && !self.follow {
             return Err(CliError::failed(
                 "interrupted before the end: run the same command again to resume",
@@ -328,7 +387,7 @@ impl CopyArgs {
     fn copy_with_offset_sync(
         &self,
         plan: &CrossClusterCopyPlan,
-        filter: &RecordFilter,
+        options: &TopicCopyOptions,
         groups: &OffsetsByGroup,
         clusters: &SourceAndTargetClusters,
         lock: GroupBackedTopicLock,
@@ -344,26 +403,18 @@ impl CopyArgs {
                 });
             }
             let _ending = OffsetSyncStopGuard(sync.as_ref());
-            self.copy_with_retries((plan, filter, groups), clusters, lock, sync.as_ref())
+            self.copy_with_retries((plan, options, groups), clusters, lock, sync.as_ref())
         })
     }
 
     /// Copies, and continues after a transaction was aborted.
     fn copy_with_retries(
         &self,
-        (plan, filter, groups): (&CrossClusterCopyPlan, &RecordFilter, &OffsetsByGroup),
+        (plan, options, groups): (&CrossClusterCopyPlan, &TopicCopyOptions, &OffsetsByGroup),
         clusters: &SourceAndTargetClusters,
         mut lock: GroupBackedTopicLock,
         sync: Option<&GroupOffsetSync>,
     ) -> Result<(BTreeMap<TopicPartition, PartitionCopySpec>, CopyOrResendOutcome), CliError> {
-        let options = TopicCopyOptions {
-            from: clusters.from.connection_config()?,
-            to: clusters.to.connection_config()?,
-            group: plan.group_id.clone(),
-            transactional_id: plan.transactional_id.clone(),
-            filter: filter.clone(),
-        };
-
         let shutdown = register_shutdown_flag().map_err(CliError::internal)?;
         let _watch = CopySourceWatcher::start(self, plan, &clusters.from, &shutdown)?;
         let runtime = new_runtime().map_err(CliError::internal)?;
@@ -373,10 +424,12 @@ impl CopyArgs {
         let start = |copy: &PartitionCopySpec| starts.get(&copy.to).copied().unwrap_or(0);
         let mut attempts = 0;
         let mut progress = CopyProgressPrinter::new();
+        let mut written = 0;
 
         loop {
             let mut copier = TopicCopier::new(self.build_partition_tasks(plan, groups, clusters)?);
             let before = sum_next_offsets(&copier);
+            let copied_before = count_copied(&copier);
             let mut on_progress = |copier: &TopicCopier| {
                 progress.print_if_due(copier, start, self.follow);
                 sync.iter()
@@ -384,7 +437,7 @@ impl CopyArgs {
             };
 
             let end = runtime.block_on(copy::run_copy(
-                &options,
+                options,
                 &mut copier,
                 &lock,
                 &shutdown,
@@ -392,6 +445,14 @@ impl CopyArgs {
             ));
             output::clear_progress();
 
+            written += count_copied(&copier) - copied_before;
+            let failure = |reason: &str| {
+                CliError::failed(format!(
+                    "{reason}\nThis run has copied {}. Run the same command again to resume the \
+                     copy.",
+                    format_counted_noun(written, "record")
+                ))
+            };
             match end {
                 CopyOrResendOutcome::Done | CopyOrResendOutcome::Interrupted => {
                     let copies = copier
@@ -400,14 +461,12 @@ impl CopyArgs {
                         .collect();
                     return Ok((copies, end));
                 }
-                CopyOrResendOutcome::Failed(reason) => return Err(error_with_resume_hint(&reason)),
+                CopyOrResendOutcome::Failed(reason) => return Err(failure(&reason)),
                 CopyOrResendOutcome::Denied(reason) => {
-                    return Err(error_with_resume_hint(&permissions::explain_missing_acl(
-                        plan, clusters, reason,
-                    )));
+                    return Err(failure(&permissions::explain_missing_acl(plan, clusters, reason)));
                 }
                 CopyOrResendOutcome::Replaced if lock.is_held() => {
-                    return Err(error_with_resume_hint(&format!(
+                    return Err(failure(&format!(
                         "another producer has the transactional id {}",
                         plan.transactional_id
                     )));
@@ -416,9 +475,7 @@ impl CopyArgs {
                     // Only attempts without progress add up.
                     attempts = if sum_next_offsets(&copier) == before { attempts + 1 } else { 1 };
                     if attempts > ATTEMPTS_MAX {
-                        return Err(error_with_resume_hint(&format!(
-                            "{reason}, {ATTEMPTS_MAX} times"
-                        )));
+                        return Err(failure(&format!("{reason}, {ATTEMPTS_MAX} times")));
                     }
                     std::thread::sleep(RETRY_BACKOFF);
                 }
@@ -429,19 +486,14 @@ impl CopyArgs {
         }
     }
 
-    /// Prints what was copied.
-    fn print_summary(
-        &self,
-        plan: &CrossClusterCopyPlan,
-        copies: &BTreeMap<TopicPartition, PartitionCopySpec>,
-    ) -> CliResult {
+    /// Prints what this command has copied, without the records of earlier runs.
+    fn print_summary(&self, plan: &CrossClusterCopyPlan, counts: &RecordCounts) -> CliResult {
         if self.changes.needs_restart() {
             return Ok(());
         }
 
         let rows = plan.topics.iter().map(|topic| {
-            let own = copies.iter().filter(|(from, _)| from.topic == topic.from);
-            let copied: u64 = own.map(|(_, copy)| copy.progress.copied).sum();
+            let copied = counts.get(&topic.from).copied().unwrap_or(0);
             let row = [
                 topic.from.clone(),
                 topic.to.clone(),
@@ -501,9 +553,9 @@ impl CopyArgs {
     }
 }
 
-/// The failure of a copy that has started.
-fn error_with_resume_hint(reason: &str) -> CliError {
-    CliError::failed(format!("{reason}\nRun the same command again to resume the copy."))
+/// The records that all runs of a copy have committed.
+fn count_copied(copier: &TopicCopier) -> u64 {
+    copier.partition_copies().map(|(_, copy)| copy.progress.copied).sum()
 }
 
 fn sum_next_offsets(copier: &TopicCopier) -> i64 {

@@ -7,7 +7,6 @@ use super::CopyArgs;
 use super::patterns::WildcardNamePattern;
 use crate::cli::common::output;
 use crate::cli::exit::CliError;
-use crate::cli::records::produce_warnings::format_retention;
 use crate::cli::remote::connection::ConnectionArgs;
 use crate::cli::remote::name_hints::unknown_name;
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicConfigs, TopicCopyClusterInfo};
@@ -17,6 +16,7 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::positions::{ClampedOffsets, NumericTime};
 use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
 use kafkarium_net::wall_ms;
+use kafkarium_tasks::retention_guard::RetentionGuard;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -37,6 +37,8 @@ pub(crate) struct TopicCopyPlan {
     pub replication_factor: usize,
     /// Its settings in the source.
     pub settings: TopicConfigs,
+    /// Whether those could be read. If not, they are the defaults.
+    pub has_settings: bool,
     /// The settings of the target topic, if that has to be created.
     pub new_settings: Vec<KeyValueArg>,
     /// Whether the target topic exists.
@@ -120,6 +122,7 @@ impl CrossClusterCopyPlan {
                 }
             }
 
+            let has_settings = settings.contains_key(&name);
             let settings = settings.remove(&name).unwrap_or_default();
             let new_settings = match exists {
                 Some(_) => settings.overrides.clone(),
@@ -132,6 +135,7 @@ impl CrossClusterCopyPlan {
                     .replication_factor
                     .map_or(topic.replication_factor.min(target.broker_count), usize::from),
                 settings,
+                has_settings,
                 new_settings,
                 exists: exists.is_some(),
                 from: name,
@@ -162,17 +166,19 @@ impl CrossClusterCopyPlan {
         Ok(CrossClusterCopyPlan { topics, offset_ranges, group_id, transactional_id })
     }
 
-    /// Warns of target topics that will not keep what their originals keep.
-    pub(crate) fn warn_of_target_settings(
+    /// Warns of target topics that change what their originals keep. Returns the guards of those
+    /// that delete old records sooner, by their names; with `--yes` there are none.
+    pub(crate) fn check_target_settings(
         &self,
-        from: &ConnectionArgs,
+        copy: &CopyArgs,
         to: &ConnectionArgs,
-    ) -> Result<(), CliError> {
+    ) -> Result<BTreeMap<String, RetentionGuard>, CliError> {
         let names = Vec::from_iter(self.topics.iter().map(|topic| topic.to.clone()));
         let targets =
             topic_copy::fetch_readable_configs(&names, &mut to.open_retrying_transport()?)
                 .unwrap_or_default();
 
+        let mut guards = BTreeMap::new();
         for topic in &self.topics {
             let Some(target) = targets.get(&topic.to) else { continue };
             let name = &topic.to;
@@ -185,38 +191,16 @@ impl CrossClusterCopyPlan {
                 output::print_warning(&format!(
                     "the target {name} has LogAppendTime, so the records get new timestamps"
                 ));
-            } else if let Some(retention_ms) = target.retention_ms
-                && topic.settings.retention_ms.is_none_or(|original_ms| original_ms > retention_ms)
-                && self.has_records_before(topic, wall_ms().saturating_sub(retention_ms), from)?
+            }
+
+            if !copy.yes
+                && let Some(guard) = RetentionGuard::for_topic(name, target)
+                && guard.applies_to_source(topic.has_settings.then_some(&topic.settings))
             {
-                output::print_warning(&format!(
-                    "the target {name} keeps records for {}, so it soon deletes the older ones",
-                    format_retention(retention_ms)
-                ));
+                guards.insert(name.clone(), guard.with_cluster_options(&copy.target_options()));
             }
         }
-        Ok(())
-    }
-
-    /// Whether the copy of a topic has records from before a time, in milliseconds since 1970.
-    fn has_records_before(
-        &self,
-        topic: &TopicCopyPlan,
-        at_ms: i64,
-        from: &ConnectionArgs,
-    ) -> Result<bool, CliError> {
-        let names = std::slice::from_ref(&topic.from);
-        let later = topic_copy::list_offsets(
-            names,
-            OffsetSpec::Timestamp(at_ms.max(0)),
-            &mut from.open_transport()?,
-        );
-        Ok(later.unwrap_or_default().iter().any(|(at, first_later)| {
-            match self.offset_ranges.get(at) {
-                Some((start, end)) => start < end && (*first_later < 0 || first_later > start),
-                None => false,
-            }
-        }))
+        Ok(guards)
     }
 
     /// The copy's partitions.

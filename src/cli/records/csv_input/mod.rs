@@ -313,7 +313,7 @@ impl<'a> CsvRecordBuilder<'a> {
             record.value = Some(Bytes::from(format!("{{{object}}}")));
         }
 
-        let checked = self.parser.encode(&mut record);
+        let checked = self.parser.encode(&mut record, &[]);
         checked.map_err(|message| format!("line {line}: {message}"))?;
         self.number += 1;
         self.report_assumed_point(line, row);
@@ -379,7 +379,7 @@ impl<'a> CsvRecordBuilder<'a> {
 
     /// Prints once that `1.200` is read as a fraction: semicolons usually come with decimal commas.
     fn report_assumed_point(&mut self, line: u64, row: &ByteRecord) {
-        if self.separator != b';' || self.is_point_reported {
+        if self.separator != b';' || self.is_point_reported || self.parser.is_trial {
             return;
         }
         if let Some((_, cell)) =

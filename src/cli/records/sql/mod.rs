@@ -81,6 +81,9 @@ pub(crate) struct SqlArgs {
     /// filled
     #[arg(long, value_name = "FILE")]
     db: Option<PathBuf>,
+    /// Insert also rows that are older than the topic's retention, which soon deletes them
+    #[arg(long, short)]
+    yes: bool,
     /// Run an insert as a continuous query: process each new record exactly once, as a consumer
     /// group
     #[arg(long, conflicts_with = "chart", help_heading = "Continuous queries")]
@@ -146,6 +149,9 @@ impl SqlArgs {
         if let Some(reason) = refusal {
             session.refuse_inserts(reason);
         }
+        if self.yes {
+            session.allow_old_records();
+        }
         if init_file::is_init_command() {
             session.hold_inserts();
         }
@@ -161,7 +167,8 @@ impl SqlArgs {
             QueryProgressPrinter::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
         let mut formulas = CsvFormulaEscaper::new(self.exact_cells);
         let mut rows = self.build_row_sink(&ticker, &mut formulas);
-        let result = session.run(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
+        let result =
+            session.run_script(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
         drop(rows);
         ticker.stop();
 

@@ -7,6 +7,8 @@ use super::reader::PartitionReader;
 use super::{
     CopyOrResendOutcome, DRAIN_TIMEOUT, POLL_TIMEOUT, new_transfer_producer, outcome_after_abort,
 };
+use crate::filtering::RecordSelector;
+use crate::retention_guard::RetentionGuard;
 use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
 use kafkarium_admin::permissions::is_authorization_error;
 use kafkarium_client::consumer::{
@@ -15,14 +17,15 @@ use kafkarium_client::consumer::{
 use kafkarium_client::copying::TopicCopier;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets};
-use kafkarium_command::record_filter::RecordFilter;
-use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::topic_lock::GroupBackedTopicLock;
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_workload::to_display_record;
+use kafkarium_protocol::records;
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -51,7 +54,9 @@ pub struct TopicCopyOptions {
     /// The producer's name there.
     pub transactional_id: String,
     /// Which records are copied.
-    pub filter: RecordFilter,
+    pub selector: Arc<RecordSelector>,
+    /// The guards of the target topics that refuse old records, by their names.
+    pub retention_guards: BTreeMap<String, RetentionGuard>,
 }
 
 /// Copies until everything is done, it fails, or `is_ending` becomes true. What it writes is
@@ -68,9 +73,6 @@ pub async fn run_copy(
         new_transfer_producer(&options.transactional_id),
         options.to.clone(),
     );
-    let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
-    let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
-        if options.filter.is_match_all() { None } else { Some(&filter) };
 
     let mut transaction_bytes = TXN_BYTES_INITIAL;
     let mut started_at = Instant::now();
@@ -144,7 +146,7 @@ pub async fn run_copy(
             || started_at.elapsed() > LINGER
             || copier.is_fully_fetched();
         if interrupted_at.is_none() && has_gathered && !target.client.has_transaction() {
-            match copier.next_transaction(transaction_bytes, filter) {
+            match prepare_transaction(options, copier, transaction_bytes) {
                 Ok(Some(batches)) => {
                     oversized = describe_oversized_batch(&batches, copier);
                     target.client.begin_with_batches(batches);
@@ -156,6 +158,47 @@ pub async fn run_copy(
         }
         on_progress(copier);
     }
+}
+
+/// The batches of the next transaction, with about this many bytes. After an error the copy has to
+/// end, because the copier has passed records that it has not written.
+fn prepare_transaction(
+    options: &TopicCopyOptions,
+    copier: &mut TopicCopier,
+    bytes: usize,
+) -> Result<Option<BTreeMap<TopicPartition, Vec<Batch>>>, String> {
+    let failure = OnceCell::new();
+    let matches = |read: &ConsumerRecord| {
+        // A registry that has failed is not waited for again.
+        failure.get().is_none()
+            && options.selector.matches(read).unwrap_or_else(|error| {
+                failure.get_or_init(|| error);
+                false
+            })
+    };
+    let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
+        if options.selector.is_match_all() { None } else { Some(&matches) };
+
+    let transaction = copier.next_transaction(bytes, filter)?;
+    if let Some(error) = failure.get() {
+        return Err(error.to_string());
+    }
+
+    for (to, batches) in transaction.iter().flatten() {
+        if let Some(guard) = options.retention_guards.get(&to.topic) {
+            batches.iter().try_for_each(|batch| check_timestamps(batch, guard))?;
+        }
+    }
+    Ok(transaction)
+}
+
+/// Checks each record of a batch, whose header has only the first and the latest timestamp.
+fn check_timestamps(batch: &Batch, guard: &RetentionGuard) -> Result<(), String> {
+    let now_ms = wall_ms();
+    for record in records::iter_records(batch).map_err(|error| error.to_string())? {
+        guard.check(record.map_err(|error| error.to_string())?.timestamp, now_ms)?;
+    }
+    Ok(())
 }
 
 /// The error for a batch that is larger than its topic allows. Such a batch has a single record.

@@ -9,6 +9,7 @@ use super::{
     CopyOrResendOutcome, DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, detailed_outcome_after_abort,
     find_largest_record, new_transfer_producer,
 };
+use crate::filtering::RecordSelector;
 use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
 use kafkarium_client::consumer::{
     Consumer, ConsumerOptions, ConsumerRecord, EndOffsetRule, ReadGaps, StartOffset,
@@ -20,12 +21,12 @@ use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
     TransactionOutcome, TransactionRecordsAndOffsets, TxnGroupOffsets,
 };
-use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::topic_lock::GroupBackedTopicLock;
 use kafkarium_net::{TcpClientDriver, wall_ms};
-use kafkarium_workload::to_display_record;
+use kafkarium_schemas::cache::RegistryError;
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
@@ -52,7 +53,7 @@ pub struct DeadLetterResendOptions {
     /// The transactional id of the producer.
     pub transactional_id: String,
     /// Selects the dead letters to send.
-    pub filter: RecordFilter,
+    pub selector: Arc<RecordSelector>,
     /// The target topic, in place of each record's original one.
     pub to: Option<String>,
     /// Whether the sent records keep the headers about the error.
@@ -302,7 +303,8 @@ impl<'a> DeadLetterResender<'a> {
         let left = usize::try_from(self.config.max_records - self.stats.sent).unwrap_or(usize::MAX);
         while records.len() < left.min(TXN_RECORDS_MAX) && bytes < TXN_BYTES_MAX {
             let Some(read) = self.waiting.pop_front() else { break };
-            let Some(record) = self.record_to_resend(&read) else { continue };
+            let record = self.record_to_resend(&read).map_err(|error| error.to_string())?;
+            let Some(record) = record else { continue };
             let size = |field: &Option<bytes::Bytes>| field.as_ref().map_or(0, bytes::Bytes::len);
             bytes += size(&record.key) + size(&record.value);
             records.push(record);
@@ -344,15 +346,17 @@ impl<'a> DeadLetterResender<'a> {
     }
 
     /// Checks a dead letter, and returns the record to send if it matches the filter and was not
-    /// sent before. Updates the progress of its partition.
-    fn record_to_resend(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
+    /// sent before. Updates the progress of its partition. Fails if the filter lacks a schema.
+    fn record_to_resend(
+        &mut self,
+        read: &ConsumerRecord,
+    ) -> Result<Option<ProducerRecord>, RegistryError> {
         let at = &read.partition;
         let offset = read.record.offset;
-        let progress = self.uncommitted.get(at).or(self.partitions.get(at))?;
-        if offset >= progress.end {
-            return None;
-        }
-        let mut progress = progress.clone();
+        let mut progress = match self.uncommitted.get(at).or(self.partitions.get(at)) {
+            Some(progress) if offset < progress.end => progress.clone(),
+            _ => return Ok(None),
+        };
 
         // The offsets since the previous record are markers or were compacted, so they count as
         // done.
@@ -361,7 +365,7 @@ impl<'a> DeadLetterResender<'a> {
 
         let is_sent = progress.done.contains(offset);
         self.stats.checked += u64::from(!is_sent);
-        let is_selected = !is_sent && self.config.filter.matches(&to_display_record(read));
+        let is_selected = !is_sent && self.config.selector.matches(read)?;
         let record = if is_selected { self.build_resent_record(read) } else { None };
 
         // Only a partition with a sent record is part of the next commit.
@@ -376,7 +380,7 @@ impl<'a> DeadLetterResender<'a> {
         } else if let Some(known) = self.uncommitted.get_mut(at).or(self.partitions.get_mut(at)) {
             *known = progress;
         }
-        record
+        Ok(record)
     }
 
     /// The record to write for a dead letter. `None` if its original topic is unknown or does not
@@ -449,7 +453,7 @@ mod tests {
             from: "dead".to_owned(),
             group: "back".to_owned(),
             transactional_id: "back".to_owned(),
-            filter: RecordFilter::default(),
+            selector: Arc::default(),
             to: None,
             keeps_headers: false,
             max_records,
@@ -478,12 +482,13 @@ mod tests {
     #[test]
     fn a_record_goes_back_once_and_what_was_left_out_can_follow() {
         let mut config = config(u64::MAX);
-        config.filter = kafkarium_command::record_filter::parse_record_filter(
+        let filter = kafkarium_command::record_filter::parse_record_filter(
             "value = 3 or value = 6",
             0,
             &Default::default(),
         )
         .expect("a condition");
+        config.selector = Arc::new(RecordSelector::new(filter, None));
         let at = TopicPartition::new("dead", 0);
         let partitions: BTreeMap<_, _> = [(
             at.clone(),
@@ -514,7 +519,7 @@ mod tests {
         assert!(resender.on_committed(&mut |_| true));
 
         let done = ResentDeadLetterOffsets::new(offset, &metadata[&at]).expect("it is read back");
-        config.filter = RecordFilter::default();
+        config.selector = Arc::default();
         let mut resender = DeadLetterResender::new(
             &config,
             [(at.clone(), DeadLetterResendProgress { done, has_commit: false, end: 9 })].into(),

@@ -858,7 +858,11 @@ impl<K: RecordSink> ConsumeJob<K> {
             if records.is_empty() {
                 break;
             }
-            records.iter().try_for_each(|record| self.write_record(record))?;
+            let written = records.iter().try_for_each(|record| self.write_record(record));
+            if let (Break(_), AnyConsumer::Share(member)) = (&written, &mut self.consumer) {
+                member.forget_taken();
+            }
+            written?;
         }
 
         if let AnyConsumer::Group(consumer) = &mut self.consumer {
@@ -913,19 +917,34 @@ impl<K: RecordSink> ConsumeJob<K> {
     }
 
     fn write_record(&mut self, record: &ConsumerRecord) -> ControlFlow<JobOutcome> {
-        self.scanned += 1;
+        match self.select(record) {
+            Ok(true) => {
+                self.scanned += 1;
+                self.sink.write(record)?;
+                self.selected += 1;
+            }
+            Ok(false) => self.scanned += 1,
+            Err(reason) => return Break(JobFailure::External(reason).into()),
+        }
+        Continue(())
+    }
+
+    /// Whether the sink gets a record. Fails if a schema is not available that the filter needs, or
+    /// without which a group would commit a record that is not decoded.
+    fn select(&mut self, record: &ConsumerRecord) -> Result<bool, String> {
         let filter = &self.options.filter;
         if !filter.is_match_all() {
-            let text = self.sink.decode(record);
+            let text = self.sink.decode(record, filter)?;
             self.unseen_fields.observe(&text);
             if !filter.matches(&text) {
-                return Continue(());
+                return Ok(false);
             }
         }
 
-        self.sink.write(record)?;
-        self.selected += 1;
-        Continue(())
+        if self.options.membership.group.is_some() {
+            self.sink.require_schemas(record)?;
+        }
+        Ok(true)
     }
 
     /// The partitions that are not read to their ends, each with its position if that is known.

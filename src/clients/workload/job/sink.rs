@@ -6,6 +6,7 @@ use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_command::DisplayRecord;
 use kafkarium_command::limits::REPLY_BYTES;
+use kafkarium_command::record_filter::RecordFilter;
 use std::ops::ControlFlow;
 
 /// Takes the records of a job that reads. It ends the job by breaking with an outcome. A member of
@@ -26,9 +27,25 @@ pub trait RecordSink {
         ControlFlow::Continue(true)
     }
 
-    /// The text of a record, to which the job applies its filter.
-    fn decode(&self, record: &ConsumerRecord) -> DisplayRecord {
-        to_display_record(record)
+    /// The text of a record, to which the job applies this filter.
+    ///
+    /// # Errors
+    /// If a schema is not available. The job then fails at this record.
+    fn decode(
+        &self,
+        record: &ConsumerRecord,
+        _filter: &RecordFilter,
+    ) -> Result<DisplayRecord, String> {
+        Ok(to_display_record(record))
+    }
+
+    /// Waits for the schemas that [`RecordSink::write`] needs for a record. A member of a group
+    /// asks first, because it would not read the record again.
+    ///
+    /// # Errors
+    /// If one is not available. The job then fails at this record.
+    fn require_schemas(&self, _record: &ConsumerRecord) -> Result<(), String> {
+        Ok(())
     }
 
     /// Whether it holds more than its limit.

@@ -132,6 +132,22 @@ enum FilterFieldValue {
 }
 
 impl RecordFilter {
+    /// Whether its result depends on the key of a record.
+    pub fn reads_key(&self) -> bool {
+        self.fields()
+            .any(|field| matches!(field, RecordFilterField::Anywhere | RecordFilterField::Key(_)))
+    }
+
+    /// Whether its result depends on the value of a record.
+    pub fn reads_value(&self) -> bool {
+        self.fields()
+            .any(|field| matches!(field, RecordFilterField::Anywhere | RecordFilterField::Value(_)))
+    }
+
+    fn fields(&self) -> impl Iterator<Item = &RecordFilterField> {
+        self.alternatives.iter().flatten().map(|clause| &clause.part)
+    }
+
     /// Whether every record matches the filter.
     pub fn is_match_all(&self) -> bool {
         self.alternatives.is_empty()
@@ -144,7 +160,7 @@ impl RecordFilter {
 
     /// All of its fields, before the first record.
     pub fn unseen_fields(&self) -> UnseenFields {
-        UnseenFields(self.alternatives.iter().flatten().map(|clause| clause.part.clone()).collect())
+        UnseenFields(self.fields().cloned().collect())
     }
 
     /// Its times, as they were typed.

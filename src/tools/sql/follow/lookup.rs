@@ -12,7 +12,7 @@ use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::records::Record;
 use kafkarium_tasks::transfer::reader::PartitionReader;
-use rusqlite::{Connection, params};
+use rusqlite::{Connection, ToSql, params};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
@@ -99,9 +99,7 @@ impl CompactedTopicTable {
         let mut reader = shared.open_reader(topic, &TopicScanRange::default());
         while let Some((partition, records)) = reader.next_records()? {
             for record in &records {
-                lookup
-                    .upsert(db, shared, partition, record)
-                    .map_err(|error| sqlite_error_message(&error))?;
+                lookup.upsert(db, shared, partition, record)?;
             }
         }
         Ok(lookup)
@@ -118,8 +116,7 @@ impl CompactedTopicTable {
     ) -> Result<(), String> {
         while let Ok(updates) = self.updates.try_recv() {
             for ConsumerRecord { partition, record, .. } in updates? {
-                self.upsert(db, shared, partition.partition, &record)
-                    .map_err(|error| sqlite_error_message(&error))?;
+                self.upsert(db, shared, partition.partition, &record)?;
             }
         }
         Ok(())
@@ -132,21 +129,22 @@ impl CompactedTopicTable {
         shared: &SqlContext,
         partition: i32,
         record: &Record,
-    ) -> rusqlite::Result<()> {
+    ) -> Result<(), String> {
+        let run = |sql: &str, row: &[&dyn ToSql]| {
+            let changed = db.prepare_cached(sql).and_then(|mut statement| statement.execute(row));
+            changed.map(drop).map_err(|error| sqlite_error_message(&error))
+        };
+
         let table = quote_identifier(&self.topic);
-        let key = shared.decoder.decode_part(&self.topic, KeyOrValue::Key, record);
+        let key = shared.decoder.decode_part(&self.topic, KeyOrValue::Key, record)?;
         if record.value.is_none() {
-            let delete = format!("delete from temp.{table} where key = ?1");
-            db.prepare_cached(&delete)?.execute([key])?;
-            return Ok(());
+            return run(&format!("delete from temp.{table} where key = ?1"), params![key]);
         }
 
-        let value = shared.decoder.decode_part(&self.topic, KeyOrValue::Value, record);
+        let value = shared.decoder.decode_part(&self.topic, KeyOrValue::Value, record)?;
         let headers = decoding::headers_to_json(&record.headers);
         let row =
             params![partition, record.offset, record.timestamp, key, value, headers, self.topic];
-        let replace = format!("replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)");
-        db.prepare_cached(&replace)?.execute(row)?;
-        Ok(())
+        run(&format!("replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)"), row)
     }
 }

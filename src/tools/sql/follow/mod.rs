@@ -14,6 +14,7 @@ use super::context::{SqlInsertDestination, TopicRecordsOverride};
 use super::statement::quote_identifier;
 use super::{QueryError, SqlSession, lock_unpoisoned};
 use kafkarium_admin::topic_copy;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::consumer::OffsetResetStrategy;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_workload::any_consumer::new_member_id;
@@ -59,8 +60,11 @@ impl SqlSession {
     ) -> Result<StreamQueryProgress, QueryError> {
         let sql = &self.catalog.qualify_insert_targets(&self.db, sql)?;
         let mut plan = self.plan_continuous(sql)?;
+        self.catalog.check_calculations(sql)?;
         self.shared.begin_statement(sql);
-        let mut statement = self.db.prepare(sql)?;
+        lock_unpoisoned(&self.shared.state).source_topics = vec![plan.stream.clone()];
+        let changed = self.catalog.compare_keys_as_text(sql);
+        let mut statement = self.db.prepare(changed.as_deref().unwrap_or(sql))?;
         let transactional_id = format!("{group}-{}", new_member_id());
 
         let mut progress = StreamQueryProgress::default();
@@ -81,7 +85,11 @@ impl SqlSession {
             );
 
             self.shared.runtime.block_on(processor.leave_group());
-            if let Some(reason) = ended.map_err(QueryError::Query)? {
+            let with_count = |reason| {
+                let written = format_counted_noun(progress.written, "record");
+                QueryError::Query(format!("{reason}; this run has written {written}"))
+            };
+            if let Some(reason) = ended.map_err(with_count)? {
                 on_progress(progress, Some(&reason));
                 std::thread::sleep(RESTART_BACKOFF);
             }
