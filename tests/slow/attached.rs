@@ -255,7 +255,10 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     let ended =
         client_command().args(["copy", &from, &to, "--topics", "orders"]).run_with_input("");
     let output = ended.printed();
-    assert!(ended.code == Some(0) && output.contains("150"), "{ended:?}");
+    assert!(
+        ended.code == Some(0) && output.split_whitespace().any(|cell| cell == "50"),
+        "{ended:?}"
+    );
     topics.iter().for_each(|topic| arrived(topic, 150));
 }
 

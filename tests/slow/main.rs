@@ -33,6 +33,7 @@ mod limits;
 mod live;
 mod mutants;
 mod recording;
+mod safe_records;
 mod secure;
 mod settings;
 mod sim;

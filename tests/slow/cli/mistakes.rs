@@ -88,22 +88,6 @@ fn a_dump_of_decoded_records_names_the_option_that_makes_it_exact() {
 }
 
 #[test]
-fn a_copy_warns_if_its_target_will_delete_the_records() {
-    let shell = Shell::new();
-    shell.0.ctl("topic create archive --partitions 1 --set retention.ms=-1");
-    shell.run("produce archive --format json", r#"{"value":"old","timestamp":1700000000000}"#);
-
-    let servers = shell.0.bootstrap();
-    let copy = |to| {
-        shell
-            .run(&format!("copy {servers} {servers} --topics archive --rename archive={to}"), "")
-            .stderr
-    };
-    assert_contains(&copy("t"), "so it soon deletes the older ones");
-    assert!(!copy("new").contains("warning"));
-}
-
-#[test]
 fn a_new_copy_keeps_what_its_original_keeps_by_the_settings_of_its_brokers() {
     let start = |flags: &[&str]| crate::support::ServerProcess::start_on(1, flags, |_| ());
     let shell = Shell(start(&["--set=log.retention.hours=-1"]));

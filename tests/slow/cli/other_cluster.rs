@@ -234,7 +234,8 @@ fn a_script_that_names_no_cluster_only_reads_the_one_on_the_default_port() {
         assert!(!ended.is_success() && is_refused, "{line}: {ended:?}");
     }
 
-    let local_insert = "sql 'create table t (a); insert into t select key from orders'";
+    let local_insert =
+        "sql 'create table t (a); insert into t select key from orders; select * from t'";
     for (line, cluster) in [
         ("topics list", "the other"),
         (local_insert, "the other"),

@@ -126,8 +126,8 @@ fn a_topic_can_have_the_name_of_a_subcommand() {
     shell.run("consume t --group billing --name worker", "");
 
     shell.0.ctl("topic create stop --partitions 1");
-    shell.run("produce stop", "apple\n");
-    shell.run("produce stop --value pear --socket control", "");
+    shell.run("produce -t stop", "apple\n");
+    shell.run("produce -t stop --value pear --socket control", "");
     assert_eq!(shell.run("consume stop", "").stdout, "apple\npear\n");
 
     shell.0.ctl("topic create help --partitions 1");

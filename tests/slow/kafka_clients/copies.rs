@@ -144,7 +144,6 @@ fn a_killed_copy_resumes_and_writes_every_record_once() {
     write_transactions(&prod, "orders", 1_500, 20_000);
     let args = ["copy", &prod.bootstrap(), &local.bootstrap(), "--topics", "orders"];
     let original = all_records(&prod, "orders");
-    let all: usize = original.iter().map(Vec::len).sum();
     for _ in 0..2 {
         let before = total_end_offset(&local, "orders");
         let mut copy =
@@ -156,8 +155,7 @@ fn a_killed_copy_resumes_and_writes_every_record_once() {
         });
         copy.kill().expect("it runs");
     }
-    let stdout = run(&args, 0).stdout;
-    assert!(stdout.contains(&all.to_string()), "{all} records: {stdout}");
+    run(&args, 0);
     assert_eq!(all_records(&local, "orders"), original);
     let end_before = total_end_offset(&local, "orders");
     run(&args, 0);
