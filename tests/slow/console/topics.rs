@@ -61,8 +61,10 @@ fn a_setting_whose_field_is_emptied_is_the_clusters_again() {
         // The cluster's retention is not shorter, so there is no question.
         world.advance(1_000);
         assert!(world.model.overlays.is_empty(), "{}", world.text());
+        // A reply that has changed nothing has no check mark.
+        let level = if before == after { HeadlineSeverity::Notice } else { HeadlineSeverity::Good };
         assert!(
-            world.model.toasts.iter().all(|toast| toast.level == HeadlineSeverity::Good),
+            world.model.toasts.iter().all(|toast| toast.level == level),
             "{:?}",
             world.model.toasts
         );
