@@ -46,7 +46,7 @@ fn an_account_outlives_its_broker_and_its_client_and_has_their_loss() {
     execute_ok(&cluster, "link cut 1 2");
     let _open = write(&cluster, ("fast", "1"), 20, None);
     execute_ok(&cluster, "kill 1");
-    execute_ok(&cluster, "wait leader of pay-0 = 2 --within 60s");
+    execute_ok(&cluster, "wait leader pay-0 = 2 --within 60s");
 
     let exact = |value: u64| json!({ "value": value, "lower_bound": false, "reason": null });
     let fast = eventually("the audit of the new leader", || {
