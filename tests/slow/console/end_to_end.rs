@@ -178,7 +178,7 @@ fn quitting_needs_confirmation_while_another_program_is_connected() {
     terminal.keys("8");
     // The timeline names the group before the graph has the box that a search can find.
     terminal.wait_for_text("│ outside ");
-    terminal.keys("/outside\r");
+    terminal.keys("/outside\r\r");
     // The process of a connection is determined from time to time: until then its number is
     // unknown.
     terminal.wait_for_text(&format!("({})", reader.id()));
