@@ -71,6 +71,11 @@ fn loss_text(lost: u64) -> String {
 
 /// How many acknowledged records the producer with a short name has lost, if it has lost any.
 fn lost_records(input: &SceneInput<'_>, name: &str) -> Option<u64> {
+    // All single writes share this name. The heading of the scene has their losses.
+    if name == UNNAMED_CLIENT {
+        return None;
+    }
+
     let mut losses = input.view.client_activity.lost.iter();
     losses.find(|(application, _)| short_client_id(application) == name).map(|(_, lost)| *lost)
 }

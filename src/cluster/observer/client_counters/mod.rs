@@ -1,8 +1,8 @@
 //! Counts what a broker's clients write and read, where the broker responds to them.
 //!
 //! Invariants: a request costs an addition or a lookup for each partition. A report costs only
-//! what has changed since the last one. Memory is bounded by the open connections and the topics that
-//! exist, even if no report is ever taken.
+//! what has changed since the last one. Memory is bounded by the open connections and the topics
+//! that exist, even if no report is ever taken.
 //!
 //! Not here: the clients and their applications (`accounts`, `pipelines`).
 

@@ -52,7 +52,9 @@ pub(super) fn page_lines(data: &ApplicationView, columns: u16) -> Vec<PageLine> 
     let mut lines = Vec::new();
     for Section { heading, facts, group } in sections {
         let line = |label, text, role| PageLine { label, text, role, group: group.clone() };
-        if let Some(heading) = heading.filter(|_| !facts.is_empty()) {
+        if let Some(heading) = heading
+            && !facts.is_empty()
+        {
             lines.push(line(None, to_single_line(&heading), ColorRole::Text));
         }
 

@@ -251,7 +251,8 @@ fn name_cell<'a>(view: &'a ClusterView, item: ClientItem<'a>) -> Cell<'a> {
     }
 }
 
-/// Draws the row's worst error, its outage, its loss, or else what it does, between its name and its value in `row`.
+/// Draws the row's worst error, its outage, its loss, or else what it does, between its name and
+/// its value in `row`.
 fn draw_description(
     pen: &mut Pen<'_>,
     view: &ClusterView,

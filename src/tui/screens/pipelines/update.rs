@@ -134,6 +134,9 @@ pub(super) fn browse_key_hint(model: &Model) -> &'static str {
 
 /// Opens a topic on the Topics screen, or the page of an application.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
+    // The keys of a search can be faster than the next view.
+    select_first_match(model);
+
     match selected_node(model) {
         Some(SelectablePipelineNode::Topic(name)) => topics::show_topic(model, name),
         Some(SelectablePipelineNode::Application(name)) => application::open(model, name),

@@ -1,8 +1,8 @@
 //! Ends the explanation of a fault with what has happened to each client since.
 //!
 //! The span of a fault runs from its start until its outages have ended. One that slows or cuts
-//! lasts at least until its own end. A producer's span goes on until it has caught up: while it gets
-//! results for records that it has sent in the span.
+//! lasts at least until its own end. A producer's span goes on until it has caught up: while it
+//! gets results for records that it has sent in the span.
 //!
 //! A producer is listed if it writes to a partition that had an outage, or if it has lost records,
 //! has failed, or has waited clearly longer than before. A group is listed if it has rebalanced, or
@@ -242,10 +242,9 @@ impl Explainer<'_> {
         let waits = self.waits_in(name, span);
         let losses = self.losses_in(&account, span);
         let lost: u64 = losses.iter().map(|loss| loss.records).sum();
-        let long_wait = account.long_wait(self.time.wall_ms).filter(|_| {
-            let span_end_wall_ms = self.timeline.to_wall_ms(waits.end_ms);
-            account.waiting.is_some_and(|waiting| waiting.since_wall_ms <= span_end_wall_ms)
-        });
+        let end_wall_ms = self.timeline.to_wall_ms(waits.end_ms);
+        let waits_since_span = account.waiting.is_some_and(|one| one.since_wall_ms <= end_wall_ms);
+        let long_wait = if waits_since_span { account.long_wait(self.time.wall_ms) } else { None };
 
         let longest_ms = waits.longest_ms.max(long_wait.map(|(_, ms)| ms)).unwrap_or(0);
         let is_slower = longest_ms > SLOW_RECORD_MS.max(WORSE_FACTOR * waits.longest_before_ms);
