@@ -169,7 +169,9 @@ impl AttachedCluster {
             Command::Suspend { who } => (who, NodeAction::Suspend),
             Command::Resume { who } => (who, NodeAction::Resume),
             Command::Start { who } => (who, NodeAction::Start),
-            Command::Restart { who } => return self.restart(&self.known_nodes(who)?),
+            Command::Restart { who, down_for } => {
+                return self.restart(&self.known_nodes(who)?, *down_for);
+            }
             Command::Link(link) => return self.change_links(command, link),
             other => unreachable!("`{other}` is no fault of a node"),
         };

@@ -10,7 +10,7 @@ use super::injected_faults::RollingRestart;
 use super::node_actions::done_on;
 use super::node_command::NodeAction;
 use super::observer_state::AttachedObserverState;
-use kafkarium_base::format::{format_counted_noun, format_thousands};
+use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands};
 use kafkarium_command::predicate::{ClusterFacts, PartitionMetric};
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
@@ -105,8 +105,12 @@ impl AttachedObserverState {
 
 impl AttachedCluster {
     /// Restarts brokers one after the other, each when those before are back in their ISRs. Those
-    /// that are down come first.
-    pub(super) fn restart(&self, nodes: &[BrokerId]) -> Result<Reply, String> {
+    /// that are down come first. Each other one stays down for `down_for`.
+    pub(super) fn restart(
+        &self,
+        nodes: &[BrokerId],
+        down_for: Option<Duration>,
+    ) -> Result<Reply, String> {
         let mut observed = self.inner.lock_state();
         if observed.faults.restart.is_some() {
             return Err("another restart is running: `undo` cancels it".to_owned());
@@ -116,7 +120,7 @@ impl AttachedCluster {
             nodes.iter().partition(|id| observed.is_responsive(**id));
         drop(observed);
 
-        let result = self.restart_in_turn(down, &mut waiting);
+        let result = self.restart_in_turn(down, &mut waiting, down_for);
         self.inner.lock_state().faults.restart = None;
 
         let command = format!("`restart {}`", join_ids(nodes));
@@ -136,6 +140,7 @@ impl AttachedCluster {
         &self,
         down: Vec<BrokerId>,
         waiting: &mut Vec<BrokerId>,
+        down_for: Option<Duration>,
     ) -> Result<(), String> {
         let starting = self.starting_nodes();
         let to_start = down.iter().filter(|node| !starting.contains(node));
@@ -153,6 +158,9 @@ impl AttachedCluster {
         while !waiting.is_empty() {
             let node = waiting.remove(0);
             let stopped = self.change_processes(&[NodeAction::Stop(node)]);
+            if let (Ok(_), Some(time)) = (&stopped, down_for) {
+                self.stay_down(node, time);
+            }
 
             // The user who has left is asked before any further command runs. A cancelled restart
             // leaves no broker down.
@@ -167,6 +175,15 @@ impl AttachedCluster {
             self.wait_until_in_sync(&restarted)?;
         }
         Ok(())
+    }
+
+    /// Waits while a stopped broker stays down, or until the restart is interrupted.
+    fn stay_down(&self, node: BrokerId, time: Duration) {
+        if let Some(restart) = &mut self.inner.lock_state().faults.restart {
+            let time = format_duration(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+            restart.progress = Some(format!("broker {node} stays down for {time}"));
+        }
+        self.inner.wait_until(time, |observed| observed.restart_interruption().is_some());
     }
 
     /// Waits until these brokers are in the ISR of each of their partitions.

@@ -100,7 +100,9 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Suspend { who } => CommandLine::new("suspend").with_words(who),
         Command::Resume { who } => CommandLine::new("resume").with_words(who),
         Command::Start { who } => CommandLine::new("start").with_words(who),
-        Command::Restart { who } => CommandLine::new("restart").with_words(who),
+        Command::Restart { who, down_for } => CommandLine::new("restart")
+            .with_words(who)
+            .optional_flag("--down-for", down_for.map(format_duration_arg)),
         Command::Broker(command) => broker_command_line(command),
 
         Command::Pause => CommandLine::new("pause"),

@@ -69,8 +69,9 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
          the ISRs that it left before the next one stops. The command waits while the lag falls. \
          After 30 s without progress it fails, and stops no further broker. On an attached \
          cluster that limit is ten minutes, and `undo` cancels it. Brokers that are down start \
-         first.",
-        &["restart 2", "restart 1 2 3", "restart killed"],
+         first. A broker of this program is back within a fraction of a second, so use \
+         `--down-for` to see what clients do while a real one reboots.",
+        &["restart 2", "restart 1 2 3", "restart 1 2 --down-for 1s", "restart killed"],
         &["stop", "start"],
     ),
     define_help(

@@ -188,6 +188,9 @@ pub enum Command {
         /// The brokers.
         #[command(flatten)]
         who: BrokerSelector,
+        /// Keep each broker down for this long, as a reboot does; without it, each starts at once
+        #[arg(long, value_name = "DURATION", value_parser = limits::DURATION.duration_parser())]
+        down_for: Option<Duration>,
     },
     /// Add, remove and list brokers
     #[command(subcommand, visible_alias = "brokers")]

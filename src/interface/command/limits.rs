@@ -132,6 +132,7 @@ pub const DURATION: Limit = limit(
         "produce --within",
         "consume --within",
         "chaos --for",
+        "restart --down-for",
         "status --for",
         "fail --for",
         "rewind DURATION",
@@ -306,6 +307,7 @@ impl Command {
         match self {
             Command::Run { far: RunCommandDuration::For(time) }
             | Command::Wait { within: time, .. }
+            | Command::Restart { down_for: Some(time), .. }
             | Command::Chaos { lasts: time, .. } => SIMULATED_TIME.check_duration(*time),
             _ => Ok(()),
         }

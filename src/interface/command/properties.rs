@@ -354,7 +354,7 @@ impl Command {
             | Command::Suspend { who: selector }
             | Command::Resume { who: selector }
             | Command::Start { who: selector }
-            | Command::Restart { who: selector }
+            | Command::Restart { who: selector, .. }
             | Command::Drain { who: selector, .. }
             | Command::Broker(BrokerCommand::Remove { who: selector })
             | Command::Disk(

@@ -44,7 +44,7 @@ fn is_kept(entry: &CommandHistoryEntry) -> bool {
 }
 
 /// The topics that a command needs or creates.
-fn command_topics(command: &Command) -> Vec<String> {
+pub(crate) fn command_topics(command: &Command) -> Vec<String> {
     let topic = |partition: &PartitionArg| vec![partition.topic.clone()];
 
     match command {
@@ -53,7 +53,7 @@ fn command_topics(command: &Command) -> Vec<String> {
         | Command::Powerloss { who: BrokerSelector::LeaderOf(partition), .. }
         | Command::Wipe { who: BrokerSelector::LeaderOf(partition) }
         | Command::Suspend { who: BrokerSelector::LeaderOf(partition) }
-        | Command::Restart { who: BrokerSelector::LeaderOf(partition) }
+        | Command::Restart { who: BrokerSelector::LeaderOf(partition), .. }
         | Command::Disk(DiskFaultCommand::Corrupt { partition: Some(partition), .. }) => {
             topic(partition)
         }

@@ -51,7 +51,9 @@ fn change_processes(
 
     let state = match command {
         Command::Start { .. } => return start_brokers(host, ids),
-        Command::Restart { .. } => return super::restart::execute_restart(host, ids),
+        Command::Restart { down_for, .. } => {
+            return super::restart::execute_restart(host, ids, *down_for);
+        }
         Command::Stop { .. } => "stopped",
         Command::Kill { .. } => "dead",
         Command::Powerloss { .. } => "without power",

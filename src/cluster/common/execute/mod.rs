@@ -84,7 +84,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         | Command::Suspend { who }
         | Command::Resume { who }
         | Command::Start { who }
-        | Command::Restart { who } => lifecycle::execute_lifecycle(host, command, who),
+        | Command::Restart { who, .. } => lifecycle::execute_lifecycle(host, command, who),
         Command::Broker(command) => lifecycle::execute_broker_command(host, command),
 
         Command::ClientFault(ClientFaultCommand::Disconnect { client, broker }) => {

@@ -28,22 +28,23 @@ const POLL_INTERVAL_MS: u64 = 20;
 const LAG_INTERVAL_MS: u64 = 500;
 
 /// Restarts brokers one after the other. It fails at the first one that does not return to its
-/// ISRs.
+/// ISRs. Each running broker stays down for `down_for`.
 pub(super) fn execute_restart(
     host: &mut (impl HostLifecycle + HostQueries + HostTime),
     ids: &[BrokerId],
+    down_for: Option<Duration>,
 ) -> CommandResult {
     let (running, down): (Vec<BrokerId>, Vec<BrokerId>) =
         ids.iter().partition(|id| host.process_state(**id) == Some(BrokerProcessRunState::Running));
 
     // Brokers that do not run come first, or the first restart would be a second failure. They
     // start together, because the quorum may need several of them.
-    let mut out_of_sync = restart_together(host, &down, |state| &state.replicas)?;
+    let mut out_of_sync = restart_together(host, &down, None, |state| &state.replicas)?;
     let mut waiting = running.as_slice();
     while out_of_sync.is_empty()
         && let [id, rest @ ..] = waiting
     {
-        out_of_sync = restart_together(host, &[*id], |state| &state.isr)?;
+        out_of_sync = restart_together(host, &[*id], down_for, |state| &state.isr)?;
         waiting = rest;
     }
 
@@ -104,11 +105,16 @@ impl OutOfSyncBroker {
 fn restart_together(
     host: &mut (impl HostLifecycle + HostQueries + HostTime),
     ids: &[BrokerId],
+    down_for: Option<Duration>,
     members: fn(&PartitionState) -> &Vec<BrokerId>,
 ) -> Result<Vec<OutOfSyncBroker>, CommandError> {
     let before = host.metadata_image().unwrap_or_default();
     for id in ids {
         host.stop_broker(*id, BrokerStopMode::Stop);
+    }
+    if let Some(time) = down_for {
+        let heals = host.heal_count();
+        host.sleep_unless_healed(time, heals);
     }
     start_brokers(host, ids)?;
 

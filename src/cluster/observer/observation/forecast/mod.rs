@@ -140,7 +140,7 @@ impl<'a> Forecaster<'a> {
             Command::Stop { who } => {
                 self.for_brokers(who, |down| self.predict_outage(down, Outage::ControlledShutdown))
             }
-            Command::Restart { who } => {
+            Command::Restart { who, .. } => {
                 self.for_brokers(who, |brokers| self.predict_restart(brokers))
             }
             Command::Wipe { who } => self.for_brokers(who, |brokers| self.predict_wipe(brokers)),
