@@ -8,7 +8,7 @@
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer, LessonStepKind};
 use kafkarium_command::{BrokerSelector, Command};
-use kafkarium_lessons::first_topic;
+use kafkarium_lessons::{first_topic, named_topic};
 use kafkarium_sim::world::chunked_list::ChunkedList;
 use kafkarium_view::lesson_model::{
     Lesson, LessonFocus, LessonScriptAction, LessonScriptLine, ShownLessonPart,
@@ -26,6 +26,8 @@ pub struct LessonSession {
     right_answers: u32,
     given_answers: u32,
     focus: LessonFocus,
+    /// The lesson sets no focus, so the picture shows the topic that a line has named last.
+    follows_commands: bool,
     pace_permille: u32,
     /// There is new text or output since the reader continued.
     has_unread: bool,
@@ -36,6 +38,7 @@ impl LessonSession {
     pub fn new(lesson: Arc<Lesson>) -> LessonSession {
         LessonSession {
             focus: initial_focus(&lesson),
+            follows_commands: explicit_focus(&lesson).is_none(),
             player: LessonPlayer::without_asides(lesson),
             pages: ChunkedList::default(),
             state: LessonState::Waiting,
@@ -93,6 +96,12 @@ impl LessonSession {
             LessonScriptAction::Pace(permille) => self.pace_permille = *permille,
             _ => {}
         }
+        if self.follows_commands
+            && let Some(topic) = named_topic(self.player.lesson(), &line)
+        {
+            self.focus = LessonFocus::Scene(topic.into(), Vec::new());
+        }
+
         self.state = LessonState::Running(line.text.clone());
         Some(line)
     }
@@ -190,15 +199,18 @@ impl LessonSession {
     }
 }
 
+/// The first focus that a lesson sets.
+fn explicit_focus(lesson: &Lesson) -> Option<LessonFocus> {
+    lesson.command_lines().find_map(|line| match &line.action {
+        LessonScriptAction::LessonFocus(focus) => Some(focus.clone()),
+        _ => None,
+    })
+}
+
 /// The focus at the beginning: the first that the lesson sets, else the scene of its first topic,
 /// else the first partition that it names. A focus on another topic than the first one would leave
 /// the pages before it empty, so it begins at its line.
 fn initial_focus(lesson: &Lesson) -> LessonFocus {
-    let explicit = lesson.command_lines().find_map(|line| match &line.action {
-        LessonScriptAction::LessonFocus(focus) => Some(focus.clone()),
-        _ => None,
-    });
-
     let partition = lesson.command_lines().find_map(|line| {
         let LessonScriptAction::Command(command) = &line.action else { return None };
         let partition = match &**command {
@@ -217,7 +229,7 @@ fn initial_focus(lesson: &Lesson) -> LessonFocus {
         (LessonFocus::Partition(shown), Some(first)) => *shown.topic != *first,
         _ => false,
     };
-    let explicit = explicit.filter(|focus| !is_on_other_topic(focus));
+    let explicit = explicit_focus(lesson).filter(|focus| !is_on_other_topic(focus));
     let scene = topic.map(|topic| LessonFocus::Scene(topic.into(), Vec::new()));
 
     explicit.or(scene).or(partition).unwrap_or(LessonFocus::Cluster)

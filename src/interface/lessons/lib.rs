@@ -37,4 +37,4 @@ pub use parse::{
     reseed_incident,
 };
 pub use summary::{duration_minutes, takeaway};
-pub use topics::{ScriptedTopic, first_topic};
+pub use topics::{ScriptedTopic, first_topic, named_topic};

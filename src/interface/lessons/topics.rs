@@ -1,6 +1,9 @@
 //! Which topics a lesson's file creates, and when. Its picture follows from that.
 
-use kafkarium_command::{Command, DEMO_TOPICS, ProduceOrStopCommand, TopicCommand};
+use crate::from_history::command_topics;
+use kafkarium_command::{
+    BrokerSelector, Command, DEMO_TOPICS, ProduceOrStopCommand, TopicCommand, resolve_selector,
+};
 use kafkarium_view::lesson_model::{
     Lesson, LessonSceneElement, LessonScriptAction, LessonScriptLine, ShownLessonPart,
 };
@@ -46,6 +49,41 @@ pub fn first_topic(lesson: &Lesson) -> Option<&str> {
         let LessonScriptAction::Command(command) = &line.action else { return None };
         main_topic(command).filter(|topic| !is_internal(topic))
     })
+}
+
+/// The topic that a line names, if the lesson creates it and the line does not delete it.
+pub fn named_topic(lesson: &Lesson, line: &LessonScriptLine) -> Option<String> {
+    let command = accepted_command(line)?;
+    let named = match command {
+        Command::Topic(TopicCommand::Delete { .. }) => None,
+        Command::Topic(TopicCommand::Describe { name, .. }) => Some(name.clone()),
+        Command::Wait { predicate, .. } | Command::Expect { predicate } => {
+            predicate.topic().map(str::to_owned)
+        }
+        _ => main_topic(command)
+            .map(str::to_owned)
+            .or_else(|| command_topics(command).pop())
+            .or_else(|| selector_topic(command)),
+    };
+
+    let topic = named.filter(|topic| !is_internal(topic))?;
+    let mut commands = lesson.command_lines().filter_map(accepted_command);
+    commands.any(|command| creates(command, &topic)).then_some(topic)
+}
+
+/// The topic of the last partition by which a command selects brokers.
+fn selector_topic(command: &Command) -> Option<String> {
+    let mut topic = None;
+    // Only the selectors matter, and not whether the command is valid without brokers.
+    let _ = resolve_selector(command.clone(), |selector| {
+        if let BrokerSelector::LeaderOf(partition) | BrokerSelector::ReplicasOf(_, partition) =
+            selector
+        {
+            topic = Some(partition.topic.clone());
+        }
+        Ok(Vec::new())
+    });
+    topic
 }
 
 /// The topic that a command creates if it is missing; of the demo's topics, the main one.
