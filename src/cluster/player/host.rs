@@ -158,7 +158,7 @@ pub fn simulator_refusal(lesson: &Lesson) -> Option<LessonParseError> {
             _ => return None,
         };
         let reason = format!("`{}` needs --live: {why}", line.text);
-        Some(LessonParseError { file: lesson.file.clone(), line: line.number, reason })
+        Some(LessonParseError::new(&lesson.file, line.number, reason))
     })
 }
 

@@ -327,6 +327,7 @@ impl LessonPlayer {
         for (range, output) in &self.outputs {
             if let Some((index, text)) = find_script_line(&source[range.clone()], output) {
                 return Err(LessonParseError {
+                    further: Vec::new(),
                     file: self.lesson.file.clone(),
                     line: source[..range.start].lines().count() + 1 + index,
                     reason: format!(

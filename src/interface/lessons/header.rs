@@ -59,6 +59,8 @@ pub(crate) struct Header {
     pub(crate) range: Range<usize>,
     /// Our fields in a block that stays text, because it also has other ones.
     pub(crate) unread_fields: Vec<String>,
+    /// The lines that are no field, and belong to none.
+    pub(crate) errors: Vec<ErrorAtLine>,
 }
 
 /// A line such as `seed: 7`, with the indented lines and the items of a list below it.
@@ -74,24 +76,25 @@ pub(crate) struct HeaderField {
 
 impl Header {
     /// Divides the header of a source into fields.
-    ///
-    /// # Errors
-    /// If a line is no field, and belongs to none.
-    pub(crate) fn read(source: &str) -> Result<Header, ErrorAtLine> {
+    pub(crate) fn read(source: &str) -> Header {
         // The main parser lacks this option, with which it would take the text between two later
         // rules for a header too.
         let parser = Parser::new_ext(source, Options::ENABLE_YAML_STYLE_METADATA_BLOCKS);
         let Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), range)) =
             parser.into_offset_iter().next()
         else {
-            return Ok(Header::read_loose(source).unwrap_or_default());
+            return Header::read_loose(source).unwrap_or_default();
         };
         Header::split(source, range)
     }
 
     /// The header that Markdown takes for text, if the source begins with one.
     fn read_loose(source: &str) -> Option<Header> {
-        let header = Header::split(source, find_loose_block(source)?).ok()?;
+        let header = Header::split(source, find_loose_block(source)?);
+        if !header.errors.is_empty() {
+            return None;
+        }
+
         let names = header.fields.iter().map(|field| field.name.clone());
         let ours = Vec::from_iter(names.filter(|name| FIELDS.contains(&name.as_str())));
 
@@ -103,12 +106,13 @@ impl Header {
     }
 
     /// Divides the lines between the `---` at both ends of a range into fields.
-    fn split(source: &str, range: Range<usize>) -> Result<Header, ErrorAtLine> {
+    fn split(source: &str, range: Range<usize>) -> Header {
         let first_line = source[..range.start].matches('\n').count() + 1;
         let mut lines = source[range.clone()].lines().zip(first_line..).collect::<Vec<_>>();
         lines.pop();
 
         let mut fields: Vec<HeaderField> = Vec::new();
+        let mut errors = Vec::new();
         for (line, number) in lines.into_iter().skip(1) {
             let text = line.trim();
             let indent = line.len() - line.trim_start().len();
@@ -124,15 +128,14 @@ impl Header {
             }
 
             let Some((name, value)) = text.split_once(':') else {
-                return Err((
-                    number,
-                    format!("`{text}` is not a line of a header: write `seed: 7`"),
-                ));
+                let reason = format!("`{text}` is not a line of a header: write `seed: 7`");
+                errors.push((number, reason));
+                continue;
             };
             let parts = vec![value.trim().to_owned()];
             fields.push(HeaderField { name: unquote(name.trim()), line: number, indent, parts });
         }
-        Ok(Header { fields, range, unread_fields: Vec::new() })
+        Header { fields, range, unread_fields: Vec::new(), errors }
     }
 
     /// The fields with this name.

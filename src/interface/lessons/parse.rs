@@ -12,7 +12,8 @@
 //! An incident has blocks with a second word in their tag (`kafkarium setup`), a question
 //! `[!CAUSE]`, and quotes `[!HINT]` and `[!REPAIR]`.
 //!
-//! Invariant: errors are found here, before anything starts, and have a line number.
+//! Invariants: errors are found here, before anything starts, and have a line number. The parser
+//! continues after a wrong field, command or question, so that one run finds them all.
 //!
 //! Not here: the text that is only shown (`markdown`), questions (`quotes`), and the grammar of the
 //! command language.
@@ -35,6 +36,7 @@ use kafkarium_view::lesson_model::{
     LessonScriptAction, LessonScriptLine, Paragraph,
 };
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
+use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
@@ -48,15 +50,40 @@ const MUST_FAIL_PREFIX: &str = "! ";
 const HIDDEN_BLOCK_START: &str = "<!-- kafkarium";
 const HIDDEN_BLOCK_END: &str = "-->";
 
-/// An error in a lesson, with its line.
+/// The most errors that are reported of one file.
+const ERRORS_MAX: usize = 100;
+
+/// The errors in a lesson. It displays each on a line of its own.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{file}:{line}: {reason}")]
 pub struct LessonParseError {
     pub file: String,
-    /// The line, from 1.
+    /// The line of the first error, from 1.
     pub line: usize,
-    /// The error.
+    /// The first error.
     pub reason: String,
+    /// The other errors, each with its line.
+    pub further: Vec<(usize, String)>,
+}
+
+impl LessonParseError {
+    /// A single error. Lines count from 1.
+    pub fn new(file: &str, line: usize, reason: String) -> LessonParseError {
+        LessonParseError { file: file.to_owned(), line, reason, further: Vec::new() }
+    }
+}
+
+impl fmt::Display for LessonParseError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let LessonParseError { file, line, reason, further } = self;
+        write!(f, "{file}:{line}: {reason}")?;
+        for (line, reason) in further.iter().take(ERRORS_MAX - 1) {
+            write!(f, "\n{file}:{line}: {reason}")?;
+        }
+        if further.len() >= ERRORS_MAX {
+            write!(f, "\n{file}: and {} more", further.len() + 1 - ERRORS_MAX)?;
+        }
+        Ok(())
+    }
 }
 
 /// Checks a fault plan, and returns its seed and its number of brokers, or an error.
@@ -65,7 +92,7 @@ pub type FaultPlanValidator = fn(&str) -> Result<(u64, u8), String>;
 /// Parses a lesson without a fault plan, as all shipped ones are.
 ///
 /// # Errors
-/// The first error. A fault plan is one.
+/// All that it finds. A fault plan is one.
 pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError> {
     parse_lesson_with_plan(file, source, |_| Err("only the simulator reads it".to_owned()))
 }
@@ -74,7 +101,7 @@ pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError
 /// lesson.
 ///
 /// # Errors
-/// The first error.
+/// All that it finds.
 pub fn parse_lesson_with_plan(
     file: &str,
     source: &str,
@@ -131,10 +158,10 @@ fn parse_with_seed(
     seed: Option<u64>,
 ) -> Result<Lesson, LessonParseError> {
     let lesson = empty_lesson(file, source);
-    let error_at = |line, reason| LessonParseError { file: file.to_owned(), line, reason };
+    let error_at = |line, reason| LessonParseError::new(file, line, reason);
 
     // Variables are replaced before anything else is parsed, also in the header.
-    let header = Header::read(source).map_err(|(line, reason)| error_at(line, reason))?;
+    let header = Header::read(source);
     let seed = seed.or_else(|| header.named("seed").last()?.value().parse().ok());
     let mut random = Prng::new(seed.unwrap_or(lesson.seed));
     let mut variables = Vec::new();
@@ -146,12 +173,21 @@ fn parse_with_seed(
 
     let options = Options::ENABLE_TABLES | Options::ENABLE_TASKLISTS;
     // The main parser takes the header for text, so its events are left out.
-    let header_range = Header::read(&text).map_err(|(line, reason)| error_at(line, reason))?.range;
+    let header_range = Header::read(&text).range;
     let events = Parser::new_ext(&text, options).into_offset_iter();
     let events = events.filter(|(_, range)| !header_range.contains(&range.start)).peekable();
     let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
-    let mut reader = LessonParser { source: &text, line_ends, events, read_plan, lesson };
-    reader.parse().map_err(|(at, reason)| error_at(reader.line_number_at(at), reason))?;
+    let errors = Vec::new();
+    let mut reader = LessonParser { source: &text, line_ends, events, read_plan, lesson, errors };
+    let last_error = reader.parse().err();
+
+    let errors = std::mem::take(&mut reader.errors).into_iter().chain(last_error);
+    let mut errors = Vec::from_iter(errors.map(|(at, reason)| (reader.line_number_at(at), reason)));
+    errors.sort_by_key(|(line, _)| *line);
+    if !errors.is_empty() {
+        let (line, reason) = errors.remove(0);
+        return Err(LessonParseError { further: errors, ..error_at(line, reason) });
+    }
 
     let mut lesson = reader.lesson;
     match (&mut lesson.incident, header.named("vary").next()) {
@@ -178,6 +214,8 @@ struct LessonParser<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> {
     events: std::iter::Peekable<I>,
     read_plan: FaultPlanValidator,
     lesson: Lesson,
+    /// The errors after which it has continued.
+    errors: Vec<ParseErrorAtOffset>,
 }
 
 impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
@@ -191,9 +229,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         (line.checked_sub(2).map_or(0, |previous| self.line_ends[previous] + 1), reason)
     }
 
-    /// Fills the lesson from its header and its text, and checks that it is complete.
+    /// Fills the lesson from its header and its text, and checks that it is complete. It fails at
+    /// an error after which the rest of the file cannot be understood.
     fn parse(&mut self) -> Result<(), ParseErrorAtOffset> {
-        self.parse_header()?;
+        self.parse_header();
         if self.lesson.title.is_empty() {
             self.lesson.title.clone_from(&self.lesson.name);
         }
@@ -204,6 +243,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         let mut text = MarkdownReader::default();
         while let Some((event, range)) = self.events.next() {
             self.parse_event(event, range, &mut text)?;
+        }
+        if !self.errors.is_empty() {
+            // What seems to be missing may be in a wrong line.
+            return Ok(());
         }
         self.remove_empty_scenes();
 
@@ -304,8 +347,9 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     self.push_scene_element(LessonSceneElement::Text(paragraph))
                 }
                 MarkdownBlock::MarkedQuote(marker, paragraphs) => {
-                    self.parse_quote(marker, paragraphs)
-                        .map_err(|error| self.error_at_offset(error))?;
+                    if let Err(error) = self.parse_quote(marker, paragraphs) {
+                        self.errors.push(self.error_at_offset(error));
+                    }
                 }
             }
         }
@@ -335,10 +379,16 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         role: &str,
         range: &Range<usize>,
     ) -> Result<(), ParseErrorAtOffset> {
+        let errors_before = self.errors.len();
         let commands = self.parse_command_block(range)?;
+        if self.errors.len() > errors_before {
+            return Ok(());
+        }
+
         let incident = self.lesson.incident.get_or_insert_default();
-        add_incident_block(incident, role, commands, &self.source[range.clone()])
-            .map_err(|reason| (range.start, reason))
+        let added = add_incident_block(incident, role, commands, &self.source[range.clone()]);
+        self.errors.extend(added.err().map(|reason| (range.start, reason)));
+        Ok(())
     }
 
     /// Adds a quote with a marker to the lesson: as a question, a hint, or an incident's evidence.
@@ -373,19 +423,22 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses the header between the `---` at the beginning.
-    fn parse_header(&mut self) -> Result<(), ParseErrorAtOffset> {
-        let header = Header::read(self.source).map_err(|error| self.error_at_offset(error))?;
+    fn parse_header(&mut self) {
+        let mut header = Header::read(self.source);
         for field in &header.fields {
-            apply_header_field(&mut self.lesson, field)
-                .map_err(|reason| self.error_at_offset((field.line, reason)))?;
+            let applied = apply_header_field(&mut self.lesson, field);
+            header.errors.extend(applied.err().map(|reason| (field.line, reason)));
         }
+        for error in header.errors {
+            self.errors.push(self.error_at_offset(error));
+        }
+
         if !header.unread_fields.is_empty() {
             self.lesson.ignored_fields.push(format!(
                 "{} (begin the file with ---, and write a field on the next line)",
                 header.unread_fields.join(", ")
             ));
         }
-        Ok(())
     }
 
     /// Parses the fault plan.
@@ -419,17 +472,17 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 _ => end = range.end,
             }
         }
-        let block = self.parse_commands(outer.start..end);
+        let (block, errors) = self.parse_commands(outer.start..end);
 
         // A block without an end takes the text after it for commands, or for their output.
-        let has_text = match &block {
-            Ok(block) => block.expected.as_ref().is_some_and(|output| output.text.contains("\n\n")),
-            Err(_) => true,
-        };
-        match unclosed_fence_error(&self.source[outer.clone()]) {
-            Some(reason) if has_text => Err((outer.start, reason)),
-            _ => block,
+        let has_text = !errors.is_empty()
+            || block.expected.as_ref().is_some_and(|output| output.text.contains("\n\n"));
+        if has_text && let Some(reason) = unclosed_fence_error(&self.source[outer.clone()]) {
+            return Err((outer.start, reason));
         }
+
+        self.errors.extend(errors);
+        Ok(block)
     }
 
     /// Parses the commands in a comment. Lines that only direct the display are refused there.
@@ -447,7 +500,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         let Some(length) = self.source[outer.clone()].find(end) else {
             return Err((outer.start, format!("the comment has no end: write `{end}`")));
         };
-        let block = self.parse_commands(outer.start..outer.start + length)?;
+        let (block, errors) = self.parse_commands(outer.start..outer.start + length);
+        self.errors.extend(errors);
 
         let needs_reader = |line: &&LessonScriptLine| {
             !matches!(
@@ -457,19 +511,17 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     | LessonScriptAction::ExpectBroken(_)
             )
         };
-        match block.lines.iter().find(needs_reader) {
-            Some(line) => Err((outer.start, format!("`{}`: an aside has no reader", line.text))),
-            None => Ok(block),
+        for line in block.lines.iter().filter(needs_reader) {
+            self.errors.push((outer.start, format!("`{}`: an aside has no reader", line.text)));
         }
+        Ok(block)
     }
 
     /// Parses the commands after the first line, which only opens the block, and the output of the
-    /// last one.
-    fn parse_commands(
-        &self,
-        outer: Range<usize>,
-    ) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
+    /// last one. The block lacks the lines that have an error.
+    fn parse_commands(&self, outer: Range<usize>) -> (LessonCommandBlock, Vec<ParseErrorAtOffset>) {
         let mut block = LessonCommandBlock::default();
+        let mut errors = Vec::new();
         let end = outer.end;
         let opened = &self.source[outer.clone()];
         let mut at = outer.start + opened.find('\n').map_or(opened.len(), |newline| newline + 1);
@@ -494,28 +546,30 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             }
 
             if !text.is_empty() && !text.starts_with('#') {
-                let refused = text.strip_prefix(MUST_FAIL_PREFIX);
-                let action =
-                    parse_action(refused.unwrap_or(text)).map_err(|reason| (at, reason))?;
-                let must_fail = refused.is_some();
-                if must_fail && !matches!(action, LessonScriptAction::Command(_)) {
-                    return Err((at, format!("`{text}`: only a command can be refused")));
+                match parse_script_line(text, self.line_number_at(at)) {
+                    Ok(line) => block.lines.push(line),
+                    Err(reason) => errors.push((at, reason)),
                 }
-                block.lines.push(LessonScriptLine {
-                    number: self.line_number_at(at),
-                    text: text.to_owned(),
-                    must_fail,
-                    action,
-                });
             }
             at += length;
         }
 
-        if block.lines.is_empty() {
-            return Err((outer.start, "a block without commands".to_owned()));
+        if block.lines.is_empty() && errors.is_empty() {
+            errors.push((outer.start, "a block without commands".to_owned()));
         }
-        Ok(block)
+        (block, errors)
     }
+}
+
+/// Parses the line of a block that has this number in its file.
+fn parse_script_line(text: &str, number: usize) -> Result<LessonScriptLine, String> {
+    let refused = text.strip_prefix(MUST_FAIL_PREFIX);
+    let action = parse_action(refused.unwrap_or(text))?;
+    let must_fail = refused.is_some();
+    if must_fail && !matches!(action, LessonScriptAction::Command(_)) {
+        return Err(format!("`{text}`: only a command can be refused"));
+    }
+    Ok(LessonScriptLine { number, text: text.to_owned(), must_fail, action })
 }
 
 /// The first line of an expected output that belongs to a script: a command, a comment or another
@@ -780,6 +834,20 @@ mod tests {
             parse_error("---\nvary: a from 1\n---\n```kafkarium\nkill {a}\n```\n"),
             "a.md:2: only an incident has variables"
         );
+    }
+
+    #[test]
+    fn all_wrong_lines_are_reported_in_one_run() {
+        let source = "---\nbrokers: 6\nno field\nseed: x\n---\n```kafkarium\nkil 2\nrun 1s\n\
+                      wait healthy\n```\n> [!PREDICT] Who?\n> - [ ] I.\n> - [x] You.\n\n\
+                      <!-- kafkarium\nsleep 1s\n-->\n```kafkarium\nquit\nheal\n";
+        let message = parse_error(source);
+        let lines = message.lines().map(|line| line.split(':').nth(1).expect("a number"));
+        assert_eq!(Vec::from_iter(lines), ["2", "3", "4", "7", "9", "12", "16", "18"], "{message}");
+
+        let message = parse_error(&format!("```kafkarium\n{}```\n", "kil 2\n".repeat(103)));
+        assert_eq!(message.lines().count(), ERRORS_MAX + 1);
+        assert!(message.ends_with("a.md: and 3 more"), "{message}");
     }
 
     #[test]
