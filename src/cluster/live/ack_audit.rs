@@ -99,8 +99,8 @@ impl Supervisor {
     /// The report of the ledger, without the gaps that compaction explains.
     pub(super) fn ledger_report(&self, image: &MetadataImage) -> Option<LedgerReport> {
         // Brokers wait for the audit's lock, which must not wait for that of the ledger.
-        let damaged = self.host.ack_audit.lock().damaged_offsets();
-        self.workload.ledger_report(damaged.compaction_test(image, &self.config))
+        let gaps = self.host.ack_audit.lock().known_gaps();
+        self.workload.ledger_report(gaps.compaction_test(image, &self.config))
     }
 
     /// Calls `inspect` on a broker's thread. Returns the receiver of its result; `None` if the

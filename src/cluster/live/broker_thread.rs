@@ -323,6 +323,7 @@ impl BrokerThread {
         let (_, cx) = self.broker_and_ctx(cause);
         let recovered = Broker::recover_from_store(config, cx);
         self.broker = Some(recovered.map_err(|error| BrokerLoopExit::Crash(error.to_string()))?);
+        self.host.ack_audit.on_broker_recovered(self.broker());
 
         self.execute_effects();
         self.report_persisted_writes();

@@ -284,6 +284,14 @@ impl HostQueries for LiveCluster {
     }
 
     fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
+        if predicate.is_of_producer() {
+            // A client that has just connected gets its application when its process is found.
+            self.poll_until(RATES_TIMEOUT, |cluster| {
+                cluster.inner.refresh_group_snapshots(None);
+                Polled { is_done: !cluster.inner.awaits_client_processes(), value: () }
+            });
+        }
+
         let Some(metric) = predicate.metric_counted_in_logs() else {
             return self.evaluate_cached(predicate);
         };
@@ -528,7 +536,7 @@ impl HostTime for LiveCluster {
         let reads_logs = predicate.metric_counted_in_logs().is_some();
         let result = self.poll_until(within, |cluster| {
             let mut result = cluster.evaluate_cached(predicate);
-            if result.holds && reads_logs {
+            if reads_logs && (result.holds || predicate.ignores_cached_counts()) {
                 result.holds = false;
                 if limiter.try_acquire(cluster.cluster_time()) {
                     result = cluster.clone().evaluate(predicate);

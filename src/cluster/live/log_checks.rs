@@ -13,12 +13,14 @@ use kafkarium_cluster::ack_audit::{CheckedLosses, CorruptedBatches, DiskLogs};
 use kafkarium_cluster::ledger_catch_up::{self, CommittedLogReader, READ_BYTES_MAX};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{Count, RecordMetric};
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::{LogReadError, LogReader};
 use kafkarium_engine::log::StoredLog;
 use kafkarium_observer::observation::CommittedLog;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::{ClusterReportScope, ReportItemSelection};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -60,9 +62,15 @@ impl Supervisor {
     /// See `HostQueries::count_in_logs`.
     pub(super) fn count_in_logs(&self, metric: RecordMetric) -> Count {
         if let RecordMetric::Lost(scope) = metric {
-            let losses = self.check_losses();
+            let mut losses = self.check_losses();
             let image = Arc::clone(self.host.lock_observer().observer.metadata_image());
+            losses.topics_lacking_earlier_records = self.find_lost_earlier_records(&image);
             return losses.count(scope, self.ledger_report(&image).as_ref());
+        }
+
+        if let RecordMetric::LostBy(name) = metric {
+            let losses = self.check_losses();
+            return losses.count_by(name, self.host.lock_observer().observer.account_reader());
         }
 
         let ledger = self.workload.with_ledger(|ledger| ledger.clone());
@@ -104,6 +112,14 @@ impl Supervisor {
                 return losses;
             }
         }
+    }
+
+    /// The topics that have lost records which were written before this start of the program.
+    fn find_lost_earlier_records(&self, image: &MetadataImage) -> BTreeSet<String> {
+        let earlier = self.host.ack_audit.lock_earlier_records().clone();
+        let is_running = |id| self.lock_brokers().get(&id).is_some_and(is_broker_alive);
+        let read_disk = |id| self.read_disk(id, &CorruptedBatches::new());
+        earlier.topics_with_losses(image, is_running, read_disk)
     }
 
     /// The logs of a broker, running or not; `None` if they cannot be read.

@@ -2,7 +2,9 @@
 //!
 //! Not here: the passes that look for lost records (`ack_audit.rs`).
 
-use kafkarium_cluster::ack_audit::{AckAudit, AckAuditPass, CorruptedBatches, requires_audit};
+use kafkarium_cluster::ack_audit::{
+    AckAudit, AckAuditPass, CorruptedBatches, EarlierRecords, concerns_audit, requires_audit,
+};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind, ReplicaStateReport};
@@ -27,6 +29,7 @@ pub(crate) struct SharedAckAudit {
     /// pass, so there is one at a time.
     pub(super) unfinished_pass: Mutex<Option<(AckAuditPass, Arc<MetadataImage>)>>,
     corrupted: Mutex<CorruptedBatches>,
+    earlier_records: Mutex<EarlierRecords>,
     /// The replicas of the brokers that have ended since the observer's last refresh, by broker.
     /// Their high watermarks can be higher than any that the observer has seen.
     last_replicas: Mutex<BTreeMap<BrokerId, Vec<ReplicaStateReport>>>,
@@ -39,6 +42,7 @@ impl Default for SharedAckAudit {
             is_due: AtomicBool::new(false),
             unfinished_pass: Mutex::default(),
             corrupted: Mutex::default(),
+            earlier_records: Mutex::default(),
             last_replicas: Mutex::default(),
         }
     }
@@ -47,10 +51,25 @@ impl Default for SharedAckAudit {
 impl SharedAckAudit {
     /// Handles an event of any broker.
     pub(crate) fn on_event(&self, event: &EventKind) {
-        if requires_audit(event) {
+        if EarlierRecords::is_concerned_by(event) {
+            self.lock_earlier_records().on_event(event);
+        }
+        if concerns_audit(event) {
             self.lock().on_event(event);
+        }
+        if requires_audit(event) {
             self.is_due.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// Notes the records that a broker has found on its disk.
+    pub(crate) fn on_broker_recovered(&self, broker: &Broker) {
+        let replicas = || broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
+        self.lock_earlier_records().on_recovered(broker.config().broker, replicas);
+    }
+
+    pub(crate) fn lock_earlier_records(&self) -> MutexGuard<'_, EarlierRecords> {
+        self.earlier_records.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Notes that `disk corrupt` has damaged a batch.

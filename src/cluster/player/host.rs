@@ -117,8 +117,8 @@ fn interactive_run(lesson: &Lesson) -> SimRun {
     })
 }
 
-/// Whether a command or a claim of the lesson needs what only the observer knows. The console always
-/// has one, but it makes a run slower.
+/// Whether a command or a claim of the lesson needs what only the observer knows. The console
+/// always has one, but it makes a run slower.
 fn needs_observer(lesson: &Lesson) -> bool {
     let is_observed = |command: &Command| match command {
         Command::Status(_)

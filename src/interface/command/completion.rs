@@ -371,9 +371,13 @@ fn condition_candidates(
         ["reads" | "writes", _] => words(&["=", "!="]),
         ["reads" | "writes", _, _] => names.group_candidates(typed),
 
-        ["lost"] => words(&[&COMPARISONS[..], &["in"]].concat()),
+        ["lost"] => words(&[&COMPARISONS[..], &["by", "in"]].concat()),
+        ["acked"] => words(&[&COMPARISONS[..], &["by"]].concat()),
         ["lost", "in"] | ["outage"] => names.topic_candidates(typed),
-        ["lost", "in", _] | ["outage", _] => words(&COMPARISONS),
+        ["lost" | "acked", "by"] | ["latency" | "failed"] => names.load_candidates(),
+        ["lost" | "acked", "in" | "by", _] | ["outage" | "latency" | "failed", _] => {
+            words(&COMPARISONS)
+        }
 
         ["requests"] => Vec::new(),
         ["requests", _] => injectable_apis().map(|api| plain_candidate(api.name())).collect(),

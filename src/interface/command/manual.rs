@@ -166,11 +166,22 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ),
     ("lost = 0", "acknowledged records of all producers that are lost"),
     ("lost in orders = 0", "those of one topic"),
+    (
+        "lost by shop = 0",
+        "those of one producer: a load, or an application of `pipelines`; unknown with `acks=0`",
+    ),
     ("lost-acks-1 > 0", "lost records of this program's own producers with `acks=1`"),
     ("lost-acks-all = 0", "the same with `acks=all`"),
     (
         "lost-acks-0 > 0",
         "records that they have sent with `acks=0`, and that no consumer can read so far",
+    ),
+    ("acked by shop > 100", "the acknowledged records of one producer; unknown with `acks=0`"),
+    ("failed shop = 0", "the records that a load has given up, skipped, or abandoned at its end"),
+    (
+        "latency shop < 5s",
+        "the longest time so far for which a record of a producer has waited for its \
+         acknowledgement; a lower bound for other clients than loads",
     ),
 ];
 

@@ -9,7 +9,7 @@
 use super::access::{AclResource, AclResourceFilter};
 use super::broker_selector::BrokerSelector;
 use super::limits;
-use super::predicate::{ClusterPredicate, GroupMetric};
+use super::predicate::{ClusterPredicate, GroupMetric, NamedMetric};
 use super::quoting::{phrase_word, split_phrase};
 use super::subcommands::{
     ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection,
@@ -29,10 +29,11 @@ fn parse_joined<T: FromStr<Err = String>>(words: &[&str]) -> Result<T, String> {
 /// Parses the words so that the name of a group or a client stays one word.
 fn parse_with_names<T: FromStr<Err = String>>(words: &[&str]) -> Result<T, String> {
     let is_name = |index: usize| match &words[..index] {
-        [.., "coordinator", "of"] => true,
+        [.., "coordinator", "of"] | [.., "lost" | "acked", "by"] => true,
         [subject] | ["until", subject] => {
             matches!(*subject, "group" | "client-metrics" | "state" | "committed" | "requests")
                 || subject.parse::<GroupMetric>().is_ok()
+                || subject.parse::<NamedMetric>().is_ok()
         }
         _ => false,
     };

@@ -101,7 +101,14 @@ fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
         Just(PredicateGroupState::Rebalancing),
         Just(PredicateGroupState::Stable)
     ];
-    let named = proptest::sample::select(vec![NamedMetric::LostIn, NamedMetric::Outage]);
+    let named = proptest::sample::select(vec![
+        NamedMetric::LostIn,
+        NamedMetric::Outage,
+        NamedMetric::AckedBy,
+        NamedMetric::LostBy,
+        NamedMetric::Failed,
+        NamedMetric::Latency,
+    ]);
     let count =
         proptest::sample::select(ClusterMetric::NAMES.to_vec()).prop_map(|(_, count)| count);
     prop_oneof![

@@ -3,7 +3,8 @@
 use super::predicate::{
     ClusterFacts, ClusterMetric, ComparisonOp, Count, GroupPredicateValues, LossScope,
     NodeActivity, NodeFacts, PartitionFacts, PartitionMetric, PipelinePredicateDirection,
-    PredicateGroupState, PredicateResult, RecordMetric, ReplicaListKind, ShareRecordCounts,
+    PredicateGroupState, PredicateResult, ProducerFacts, RecordMetric, ReplicaListKind,
+    ShareRecordCounts,
 };
 use super::values::{
     ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, LinkSelector, Percentage, RateTimeUnit,
@@ -210,6 +211,17 @@ fn predicate_results_name_the_observed_value() {
         fn longest_outage_ms(&self, _: &str) -> Count {
             Count::Exact(1_500)
         }
+        fn producer_names(&self) -> std::collections::BTreeSet<std::sync::Arc<str>> {
+            ["idle".into(), "shop".into()].into()
+        }
+        fn producer_facts(&self, name: &str) -> Option<ProducerFacts> {
+            self.producer_names().contains(name).then(|| ProducerFacts {
+                acked: Count::Exact(if name == "shop" { 7 } else { 0 }),
+                lost: Count::Exact(0),
+                failed: Count::Exact(1),
+                longest_latency_ms: Count::AtLeast(20, "it is no load".into()),
+            })
+        }
         fn reprocessed_records(&self, _: &str) -> Option<u64> {
             None
         }
@@ -278,6 +290,19 @@ fn predicate_results_name_the_observed_value() {
         ),
         ("outage orders < 2s", true, "outage orders is 1.5 s"),
         ("outage orders < 1s500ms", false, "outage orders is 1.5 s"),
+        ("acked by shop > 6", true, "acked by shop is 7"),
+        ("lost by shop = 0", true, "lost by shop is 0"),
+        (
+            "lost by idle = 0",
+            false,
+            "lost by idle is not known: none of its records is acknowledged yet",
+        ),
+        (
+            "failed shp = 0",
+            false,
+            "failed shp is not known: there is no such producer, only idle, shop",
+        ),
+        ("latency shop < 1s", false, "latency shop is at least 20 ms: it is no load"),
         ("offline = 0", false, "offline is 1"),
         ("under-replicated = 0", false, "under-replicated is 1"),
         ("under-min-isr = 1", true, "under-min-isr is 1"),

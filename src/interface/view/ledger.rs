@@ -8,7 +8,7 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
 use kafkarium_command::predicate::{Count, LossScope, RecordMetric};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Records that were acknowledged and lost.
@@ -105,6 +105,8 @@ pub fn count_records(
         RecordMetric::Duplicated => counts.map(|counts| counts.duplicated),
         RecordMetric::Reordered => counts.map(|counts| counts.reordered),
         RecordMetric::Lost(scope) => LossEvidence::of_reports(scope, ledger, audit).lost(),
+        // The reports do not name the producers.
+        RecordMetric::LostBy(_) => None,
     })
 }
 
@@ -136,6 +138,9 @@ pub struct LedgerReport {
     /// The readable records of each partition.
     #[serde(skip)]
     pub readable_in: RecordsByPartition,
+    /// The topics of `readable_in`. An observer keeps only these.
+    #[serde(skip)]
+    pub readable_topics: BTreeSet<String>,
     /// How often our consumers of each group have processed a record again.
     #[serde(skip)]
     pub reprocessed: ReprocessedByGroup,
@@ -159,7 +164,8 @@ impl LedgerReport {
             LossScope::All => Some(self.counts.lost),
             LossScope::Acks(acks) => Some(self.lost_with(acks)),
             LossScope::Topic(topic) => {
-                let is_read = self.readable_in.keys().any(|partition| partition.topic == topic);
+                let is_read = self.readable_topics.contains(topic)
+                    || self.readable_in.keys().any(|partition| partition.topic == topic);
                 self.lost_by_topic.get(topic).copied().or(is_read.then_some(0))
             }
         }
@@ -204,6 +210,7 @@ impl LedgerReport {
             lost_with_acks_1: self.lost_with_acks_1 + other.lost_with_acks_1,
             has_deleted_records: false,
             readable_in: self.readable_in,
+            readable_topics: BTreeSet::new(),
         }
     }
 }

@@ -123,6 +123,21 @@ fn a_node_command_runs_after_the_clusters_name_and_only_with_its_verbs() {
 }
 
 #[test]
+fn a_node_command_keeps_a_broker_down_for_the_time_of_a_restart() {
+    let server = ServerProcess::start(&["--dedicated-controllers", "1"]);
+    server.ctl("topic create t --assignment 1:2 --set min.insync.replicas=2");
+    server.ctl("wait isr t-0 = 1,2 --within 60s");
+
+    let address = format!("127.0.0.1:{}", server.port(1));
+    let command = node_command(&server, "{verb} {id}");
+    let words = ["attach", "--plain", "--operate", "-b", &address, "--node-command", &command];
+    let lines = format!("wait alive = 3 --within 60s\nrestart 2 --down-for 3s\n{address}\n");
+    let ended = run_with_stdin(server.folder(), &words, &lines);
+    assert_eq!(ended.code, Some(0), "{}", ended.printed());
+    server.ctl("expect outage t > 2500ms");
+}
+
+#[test]
 fn a_restart_waits_for_its_broker_although_another_replica_is_missing() {
     let server = ServerProcess::start(&["--dedicated-controllers", "1"]);
     let address = format!("127.0.0.1:{}", server.port(1));

@@ -531,6 +531,7 @@ impl Ledger {
             lost_with_acks_1,
             has_deleted_records: false,
             readable_in: Arc::clone(&self.readable_in),
+            readable_topics: BTreeSet::new(),
             reprocessed: Arc::clone(self.processed.reprocessed()),
         }
     }

@@ -13,26 +13,48 @@ use std::sync::Arc;
 /// The most damaged ranges that are kept, over all partitions.
 const DAMAGED_RANGES_MAX: usize = 1_000;
 
-/// The offsets that leaders have reported as lost by damage, the oldest report first. Copies share
-/// them.
+/// Why logs lack offsets, as far as brokers have reported it. Copies share this.
 #[derive(Debug, Clone, Default)]
-pub struct DamagedOffsets(Arc<VecDeque<(PartitionId, Range<i64>)>>);
+pub struct KnownGaps {
+    /// The offsets that leaders have lost by damage, the oldest report first.
+    damaged: Arc<VecDeque<(PartitionId, Range<i64>)>>,
+    /// The offset below which any replica has compacted a partition. Followers fetch its gaps, and
+    /// they stay when `cleanup.policy` changes.
+    cleaned_ends: Arc<BTreeMap<PartitionId, i64>>,
+}
 
-impl DamagedOffsets {
-    pub(super) fn insert(&mut self, id: PartitionId, offsets: Range<i64>) {
-        let ranges = Arc::make_mut(&mut self.0);
+impl KnownGaps {
+    pub(super) fn add_damage(&mut self, id: PartitionId, offsets: Range<i64>) {
+        let ranges = Arc::make_mut(&mut self.damaged);
         if ranges.len() == DAMAGED_RANGES_MAX {
             ranges.pop_front();
         }
         ranges.push_back((id, offsets));
     }
 
-    pub(super) fn contains(&self, id: PartitionId, offset: i64) -> bool {
-        self.0.iter().any(|(damaged, offsets)| *damaged == id && offsets.contains(&offset))
+    pub(super) fn is_damaged(&self, id: PartitionId, offset: i64) -> bool {
+        self.damaged.iter().any(|(damaged, offsets)| *damaged == id && offsets.contains(&offset))
     }
 
-    /// Tests whether compaction can explain that a record is missing: its topic is compacted, and
-    /// its offset is not among these.
+    pub(super) fn add_compaction(&mut self, id: PartitionId, end: i64) {
+        if end > self.cleaned_end(id) {
+            Arc::make_mut(&mut self.cleaned_ends).insert(id, end);
+        }
+    }
+
+    pub(super) fn cleaned_end(&self, id: PartitionId) -> i64 {
+        self.cleaned_ends.get(&id).copied().unwrap_or(0)
+    }
+
+    /// Forgets the compactions of deleted partitions.
+    pub(super) fn retain_partitions(&mut self, exists: impl Fn(&PartitionId) -> bool) {
+        if !self.cleaned_ends.keys().all(&exists) {
+            Arc::make_mut(&mut self.cleaned_ends).retain(|id, _| exists(id));
+        }
+    }
+
+    /// Tests whether compaction can explain that a record is missing: its topic is compacted or its
+    /// offset has been, and it was not damaged.
     pub fn compaction_test<'a>(
         &'a self,
         image: &'a MetadataImage,
@@ -42,7 +64,8 @@ impl DamagedOffsets {
         move |partition, offset| {
             let Some(topic) = image.topic_ids.get(&partition.topic) else { return false };
             let id = PartitionId::new(*topic, partition.partition);
-            compacted.contains(*topic) && !self.contains(id, offset)
+            (compacted.contains(*topic) || offset < self.cleaned_end(id))
+                && !self.is_damaged(id, offset)
         }
     }
 }

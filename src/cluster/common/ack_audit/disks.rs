@@ -8,15 +8,18 @@
 //! Invariant: these results hold for one check only, so they change only a copy of the audit.
 
 use super::{
-    AckAudit, AckAuditPass, AckedBatchStatus, BatchOffsetsAndChecksum, CompactedTopics,
-    DamagedOffsets, LeaderAckAuditReply, PartitionAckAudit,
+    AckAudit, AckAuditPass, AckedBatchStatus, BatchOffsetsAndChecksum, CompactedTopics, KnownGaps,
+    LeaderAckAuditReply, PartitionAckAudit,
 };
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_command::predicate::{Count, LossScope, RecordMetric};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::StoredLog;
+use kafkarium_observer::accounts::AccountReader;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::LedgerView;
+use kafkarium_view::accounts::{ConnectionLoss, LoadAccounts};
 use kafkarium_view::cluster_api::TopicLedger;
 use kafkarium_view::ledger::{LedgerReport, LossEvidence, OwnLosses};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Why a count of records is a lower bound.
 const UNREADABLE_DISK: &str = "a disk cannot be read";
 const OLD_BATCHES_DROPPED: &str = "the audit has only the newest batches";
+const EARLIER_RECORDS_LOST: &str = "records from before this start of the program are missing";
 
 /// The first offsets of the batches that a fault has damaged, on any replica. A broker finds such
 /// damage only when it reads the batch.
@@ -53,6 +57,11 @@ impl DiskLogs {
         };
         let unreadable = corrupted.iter().copied().filter(is_unreadable).collect();
         DiskLogs { unreadable, is_serving, ..disk }
+    }
+
+    /// The end offset of its log of a partition; 0 without one.
+    pub(super) fn end_offset(&self, id: PartitionId) -> i64 {
+        self.logs.get(&id).map_or(0, |log| log.end_offset)
     }
 
     /// The result for a batch; `None` if the disk has it, but damaged.
@@ -91,7 +100,8 @@ impl DiskLogs {
 struct ReplicaDisks<'a> {
     id: PartitionId,
     leader_epoch: i32,
-    is_compacted: bool,
+    /// The offset below which compaction may have removed batches.
+    compacted_end: i64,
     running_leader: Option<&'a DiskLogs>,
     /// `None` for a disk that cannot be read.
     all: Vec<Option<&'a DiskLogs>>,
@@ -105,7 +115,8 @@ impl ReplicaDisks<'_> {
         }
 
         // A leader that finds a damaged batch hands the partition over.
-        let status_on = |disk: &DiskLogs| disk.status_of(self.id, batch, self.is_compacted);
+        let is_compacted = batch.base_offset < self.compacted_end;
+        let status_on = |disk: &DiskLogs| disk.status_of(self.id, batch, is_compacted);
         if let Some(status) = self.running_leader.and_then(status_on) {
             return status;
         }
@@ -124,7 +135,7 @@ impl PartitionAckAudit {
     fn decide_by_disks(
         &mut self,
         disks: &ReplicaDisks,
-        damaged: &DamagedOffsets,
+        gaps: &KnownGaps,
         has_leader_responded: bool,
     ) {
         self.recheck_all();
@@ -133,7 +144,7 @@ impl PartitionAckAudit {
         let has_new_leader = disks.running_leader.is_some() && !has_leader_responded;
         let status_of = |batch: &BatchOffsetsAndChecksum| {
             let stays_lost = self.missing_before.contains(batch)
-                && (!has_new_leader || damaged.contains(disks.id, batch.base_offset));
+                && (!has_new_leader || gaps.is_damaged(disks.id, batch.base_offset));
             if stays_lost { AckedBatchStatus::Missing } else { disks.status_of(*batch) }
         };
 
@@ -146,6 +157,9 @@ impl PartitionAckAudit {
 #[derive(Debug, Clone, Default)]
 pub struct CheckedLosses {
     pub topics: Vec<TopicLedger>,
+    /// What [`EarlierRecords`](super::EarlierRecords) has found. Only a live host has such records.
+    pub topics_lacking_earlier_records: BTreeSet<String>,
+    by_connection: Vec<ConnectionLoss>,
     /// `None` if no producer of this program has an acknowledged record.
     own: Option<OwnLosses>,
     /// The topics with records that only a disk which cannot be read may have.
@@ -177,8 +191,62 @@ impl CheckedLosses {
         let is_audit_conclusive = self.is_exhaustive && !has_unknown;
         let lost = LossEvidence { in_ledger, audited, is_audit_conclusive }.lost();
 
+        let lacks_earlier_records = match scope {
+            LossScope::All => !self.topics_lacking_earlier_records.is_empty(),
+            LossScope::Topic(name) => self.topics_lacking_earlier_records.contains(name),
+            // It counts the producers of this start.
+            LossScope::Acks(_) => false,
+        };
+        if lacks_earlier_records {
+            return Count::AtLeast(lost.unwrap_or(0), EARLIER_RECORDS_LOST.into());
+        }
+
         let lacks_old_losses = self.has_older_losses && audited > in_ledger.or(Some(0));
         RecordMetric::Lost(scope)
+            .to_count(lost)
+            .at_least_if(has_unknown.then_some(UNREADABLE_DISK))
+            .at_least_if(lacks_old_losses.then_some(OLD_BATCHES_DROPPED))
+    }
+
+    /// The number of lost records of one producer. `accounts` knows whose connections they had.
+    pub fn count_by(&self, name: &str, accounts: AccountReader) -> Count {
+        let load = accounts.loads.get(name);
+        let in_ledger = load.map(|load| load.losses.iter().map(|loss| loss.records).sum());
+
+        // This check replaces the cached one, and has also decided the partitions without a leader.
+        let total = self.topics.iter().map(|topic| topic.lost).sum();
+        let report = LedgerReport {
+            counts: LedgerView { lost: total, ..LedgerView::default() },
+            lost_by_connection: self.by_connection.clone(),
+            ..LedgerReport::default()
+        };
+        let no_loads = LoadAccounts::new();
+        let brokers = AccountReader {
+            loads: &no_loads,
+            audit: Some(&report),
+            loss_doubt: None,
+            has_leader: Box::new(|_| true),
+            ..accounts
+        };
+        let account = if self.topics.is_empty() { None } else { brokers.account(name) };
+        let Some(account) = account else {
+            return RecordMetric::LostBy(name).to_count(in_ledger);
+        };
+
+        let has_unknown = !account.topics.is_disjoint(&self.unreadable_topics);
+        let is_attributed = matches!(account.lost, Count::Exact(_));
+        let is_audit_conclusive = self.is_exhaustive && !has_unknown && is_attributed;
+        let audited = account.lost.least();
+        let lost = LossEvidence { in_ledger, audited, is_audit_conclusive }.lost();
+        if let (Some(lost), Count::AtLeast(_, reason)) = (lost, account.lost) {
+            return Count::AtLeast(lost, reason);
+        }
+
+        // The batches that the audit has dropped may be of any producer of their topic.
+        let has_topic_with_loss =
+            self.topics.iter().any(|one| one.lost > 0 && account.topics.contains(&one.topic));
+        let lacks_old_losses = self.has_older_losses && has_topic_with_loss;
+        RecordMetric::LostBy(name)
             .to_count(lost)
             .at_least_if(has_unknown.then_some(UNREADABLE_DISK))
             .at_least_if(lacks_old_losses.then_some(OLD_BATCHES_DROPPED))
@@ -237,11 +305,15 @@ impl AckAudit {
             let replicas = ReplicaDisks {
                 id,
                 leader_epoch: state.leader_epoch,
-                is_compacted: compacted.contains(id.topic),
+                compacted_end: if compacted.contains(id.topic) {
+                    i64::MAX
+                } else {
+                    self.gaps.cleaned_end(id)
+                },
                 running_leader: state.leader.as_ref().and_then(disk_of).filter(|of| of.is_serving),
                 all: state.replicas.iter().map(disk_of).collect(),
             };
-            audit.decide_by_disks(&replicas, &self.damaged, has_leader_responded);
+            audit.decide_by_disks(&replicas, &self.gaps, has_leader_responded);
 
             if !audit.unchecked.is_empty() {
                 unreadable_topics.insert(image.topics[&id.topic].name.clone());
@@ -261,6 +333,7 @@ impl AckAudit {
 
         CheckedLosses {
             topics: self.report(pass, image),
+            by_connection: self.lost_by_connection(image),
             own: self.own_losses(pass),
             has_older_losses: self.partitions.values().any(has_older_losses),
             is_exhaustive: !self.has_missed_acks

@@ -13,11 +13,13 @@
 
 mod compaction;
 mod disks;
+mod earlier_records;
 mod recipient;
 
 use compaction::CompactedTopics;
-pub use compaction::{DamagedOffsets, compacted_end};
+pub use compaction::{KnownGaps, compacted_end};
 pub use disks::{CheckedLosses, CorruptedBatches, DiskLogs};
+pub use earlier_records::EarlierRecords;
 use recipient::AckRecipient;
 pub use recipient::AuditedProducer;
 
@@ -311,7 +313,7 @@ pub struct AckAudit {
     /// With more partitions than this, deleted ones are dropped. It is twice what was left, so the
     /// cost for each stays constant.
     prune_above: usize,
-    damaged: DamagedOffsets,
+    gaps: KnownGaps,
     /// Some acknowledged batches were never tracked.
     pub has_missed_acks: bool,
 }
@@ -340,6 +342,11 @@ pub fn requires_audit(event: &EventKind) -> bool {
     )
 }
 
+/// Whether [`AckAudit::on_event`] needs an event.
+pub fn concerns_audit(event: &EventKind) -> bool {
+    matches!(event, EventKind::LeadsWithLoss { .. } | EventKind::LogCleaned { .. })
+}
+
 /// The result for a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum AckedBatchStatus {
@@ -361,9 +368,9 @@ struct LeaderAckAuditReply {
     statuses: Vec<AckedBatchStatus>,
 }
 
-/// The first unchecked batches of the partitions that a broker leads.
+/// The first unchecked batches of the partitions that a broker leads, and the gaps in their logs.
 #[derive(Debug, Default)]
-pub struct AckAuditRequest(Vec<(PartitionId, Vec<BatchOffsetsAndChecksum>)>);
+pub struct AckAuditRequest(Vec<(PartitionId, Vec<BatchOffsetsAndChecksum>)>, KnownGaps);
 
 /// A broker's results for the requested partitions that it still leads.
 #[derive(Debug)]
@@ -375,7 +382,7 @@ impl AckAuditRequest {
         let mut bytes_left = CHECK_BYTES_MAX;
         let mut compacted = CompactedTopics::of_broker(broker);
         let results = self.0.iter().filter_map(|(id, batches)| {
-            let clean_end = compacted.compacted_end(broker, *id)?;
+            let clean_end = compacted.compacted_end(broker, *id)?.max(self.1.cleaned_end(*id));
             let reply =
                 audit_partition_log(broker, store, *id, clean_end, batches, &mut bytes_left);
             Some((*id, reply?))
@@ -392,13 +399,19 @@ impl AckAudit {
             partitions: BTreeMap::new(),
             added_since_prune: 0,
             prune_above: 0,
-            damaged: DamagedOffsets::default(),
+            gaps: KnownGaps::default(),
             has_missed_acks: false,
         }
     }
 
-    /// Handles an event of a broker for which [`requires_audit`] is true.
+    /// Handles an event of a broker for which [`concerns_audit`] is true.
     pub fn on_event(&mut self, event: &EventKind) {
+        if let EventKind::LogCleaned { partition, end, .. } = *event
+            && self.partitions.contains_key(&partition)
+        {
+            self.gaps.add_compaction(partition, end);
+        }
+
         let EventKind::LeadsWithLoss { partition, from, until, .. } = *event else { return };
         let Some(audit) = self.partitions.get_mut(&partition) else { return };
         audit.recheck_all();
@@ -408,7 +421,7 @@ impl AckAudit {
         let damaged = from..until.or(acked_end).unwrap_or(from);
         let in_range = audit.unchecked.iter().filter(|batch| damaged.contains(&batch.base_offset));
         audit.missing_before.extend(in_range);
-        self.damaged.insert(partition, damaged);
+        self.gaps.add_damage(partition, damaged);
     }
 
     /// Takes the logs of a disk that is about to be wiped. The batches that retention has deleted
@@ -423,8 +436,8 @@ impl AckAudit {
         }
     }
 
-    pub fn damaged_offsets(&self) -> DamagedOffsets {
-        self.damaged.clone()
+    pub fn known_gaps(&self) -> KnownGaps {
+        self.gaps.clone()
     }
 
     /// Whether every partition was checked in the leader epoch that `epoch_of` returns for it.
@@ -561,6 +574,7 @@ impl AckAudit {
         self.partitions.retain(|id, audit| {
             image.partition(*id).is_some() || image.end_offset < audit.metadata_offset
         });
+        self.gaps.retain_partitions(|id| self.partitions.contains_key(id));
         self.prune_above = 2 * self.partitions.len();
     }
 
@@ -593,7 +607,8 @@ impl AckAudit {
                     pass.requested_whole.insert(*id);
                 }
                 *requested += batches.len();
-                requests.entry(leader).or_default().0.push((*id, batches));
+                let new = || AckAuditRequest(Vec::new(), self.gaps.clone());
+                requests.entry(leader).or_insert_with(new).0.push((*id, batches));
             }
         }
         requests

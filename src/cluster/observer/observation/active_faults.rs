@@ -5,7 +5,7 @@ use super::timeline::{HostEventDescription, ObservedTimeline};
 use crate::meter::RateMeter;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_faults::{
-    ActiveFault, FaultCategory, FaultId, FaultKind, Link, LinkFaultTable, LinkFaults,
+    ActiveFault, CLIENTS, FaultCategory, FaultId, FaultKind, Link, LinkFaultTable, LinkFaults,
 };
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{FaultBadge, LinkTraffic, TimelineEventKind};
@@ -204,12 +204,38 @@ impl ObservedFaults {
         Some(ongoing.rfind(|event| fault.ids.iter().any(|id| event.reports(*id)))?.event)
     }
 
-    /// The oldest active fault that cuts a link between two nodes, in either direction.
+    /// Whether a fault lets no message pass: it cuts its links, or holds or loses every message.
+    fn stops_messages(&self, fault: &ActiveFault) -> bool {
+        const EVERY_PACKET: u32 = 1_000_000;
+
+        match fault.kind {
+            FaultKind::LinkCut | FaultKind::LinkHold => true,
+            FaultKind::LinkLoss => {
+                let mut reports = fault.links.iter().filter_map(|link| self.link_report(*link));
+                reports.any(|report| report.faults.loss_per_million >= EVERY_PACKET)
+            }
+            _ => false,
+        }
+    }
+
+    /// The oldest active fault that stops the messages between two nodes, in either direction. One
+    /// of them can be [`CLIENTS`].
     pub(crate) fn cut_between(&self, one: BrokerId, other: BrokerId) -> Option<&ActiveFault> {
         self.active.iter().rfind(|fault| {
-            fault.kind == FaultKind::LinkCut
-                && (fault.links.contains(&(one, other)) || fault.links.contains(&(other, one)))
+            (fault.links.contains(&(one, other)) || fault.links.contains(&(other, one)))
+                && self.stops_messages(fault)
         })
+    }
+
+    /// The brokers that a fault separates from their clients.
+    pub(crate) fn brokers_without_clients(&self) -> BTreeSet<BrokerId> {
+        let faults = self.active.iter().filter(|fault| self.stops_messages(fault));
+        let links = faults.flat_map(|fault| &fault.links);
+        let broker_of = |link: &Link| match *link {
+            (CLIENTS, broker) | (broker, CLIENTS) => Some(broker),
+            _ => None,
+        };
+        links.filter_map(broker_of).collect()
     }
 
     /// Whether one direction of a link is cut.

@@ -6,23 +6,24 @@
 
 use super::Observer;
 use super::outages::OngoingOutages;
+use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The longest outage that is over, in milliseconds, by the name of its topic. Copies share them.
+/// The longest outage that is over, in milliseconds, by its topic. Copies share them.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct LongestOutages(Arc<BTreeMap<Arc<str>, u64>>);
+pub(crate) struct LongestOutages(Arc<BTreeMap<TopicId, u64>>);
 
 impl LongestOutages {
-    pub(crate) fn record(&mut self, topic: &Arc<str>, duration_ms: u64) {
-        if self.0.get(topic).is_none_or(|longest_ms| *longest_ms < duration_ms) {
-            Arc::make_mut(&mut self.0).insert(Arc::clone(topic), duration_ms);
+    pub(crate) fn record(&mut self, topic: TopicId, duration_ms: u64) {
+        if self.0.get(&topic).is_none_or(|longest_ms| *longest_ms < duration_ms) {
+            Arc::make_mut(&mut self.0).insert(topic, duration_ms);
         }
     }
 
-    pub(crate) fn forget(&mut self, topic: &str) {
-        if self.0.contains_key(topic) {
-            Arc::make_mut(&mut self.0).remove(topic);
+    pub(crate) fn forget(&mut self, topic: TopicId) {
+        if self.0.contains_key(&topic) {
+            Arc::make_mut(&mut self.0).remove(&topic);
         }
     }
 }
@@ -36,17 +37,17 @@ pub struct OutageTimes {
 
 impl OutageTimes {
     /// The longest outage of a topic's partitions in milliseconds, also one that lasts at `now_ms`.
-    pub fn longest_ms(&self, topic: &str, now_ms: u64) -> u64 {
-        let ongoing = self.ongoing.values().filter(|outage| *outage.name.topic == *topic);
-        let durations = ongoing.map(|outage| now_ms.saturating_sub(outage.since_ms));
-        durations.chain(self.ended.0.get(topic).copied()).max().unwrap_or(0)
+    pub fn longest_ms(&self, topic: TopicId, now_ms: u64) -> u64 {
+        let ongoing = self.ongoing.iter().filter(|(id, _)| id.topic == topic);
+        let durations = ongoing.map(|(_, outage)| now_ms.saturating_sub(outage.since_ms));
+        durations.chain(self.ended.0.get(&topic).copied()).max().unwrap_or(0)
     }
 }
 
 impl Observer {
     pub fn outage_times(&self) -> OutageTimes {
         OutageTimes {
-            ended: self.partitions.longest_outages.clone(),
+            ended: self.outages.longest.clone(),
             ongoing: Arc::clone(self.outages.ongoing()),
         }
     }

@@ -93,7 +93,7 @@ pub use io_anomalies::HostDelays;
 pub use kafkarium_view::ClusterTime;
 pub use longest_outages::OutageTimes;
 pub use partitions::commits::{CommittedEpochs, CommittedLog};
-pub use queries::partition_facts;
+pub use queries::{partition_facts, producer_facts};
 pub use recording::{file, recorder};
 pub use timeline::HostEventDescription;
 

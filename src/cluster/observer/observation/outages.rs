@@ -8,6 +8,7 @@
 //! outages of brokers (`brokers/broker`).
 
 use super::event_ring::{EventRing, NewClusterEvent};
+use super::longest_outages::LongestOutages;
 use kafkarium_base::format::format_duration_compact;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -121,6 +122,7 @@ pub(crate) struct ObservedOutages {
     ongoing: OngoingOutages,
     lines: BTreeMap<Option<CausalEventId>, SharedLine>,
     past: PastOutages,
+    pub(super) longest: LongestOutages,
 }
 
 impl ObservedOutages {
@@ -178,6 +180,7 @@ impl ObservedOutages {
 
         line.ongoing_count -= 1;
         let duration_ms = at_ms.saturating_sub(outage.since_ms);
+        self.longest.record(id.topic, duration_ms);
         if duration_ms >= REPORTED_FROM_MS {
             line.partitions.insert(id, outage.reason);
             line.longest_ms = line.longest_ms.max(duration_ms);

@@ -16,7 +16,7 @@ use kafkarium_base::config::TopicConfig;
 use kafkarium_base::config_table;
 use kafkarium_command::predicate::{
     ClusterFacts, Count, GroupPredicateValues, NodeActivity, NodeFacts, PartitionFacts,
-    PartitionMetric, PartitionProblem, PipelinePredicateDirection, RecordMetric,
+    PartitionMetric, PartitionProblem, PipelinePredicateDirection, ProducerFacts, RecordMetric,
 };
 use kafkarium_command::{
     BrokerSelector, Command, CommandCompletionSource, CompletionCandidate, CoordinatorLookup,
@@ -29,6 +29,7 @@ use kafkarium_engine::group;
 use kafkarium_engine::txn::TransactionCoordinators;
 use kafkarium_faults::FaultId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::accounts::{ProducerAccount, UnknownLatency};
 use kafkarium_view::ledger::count_records;
 use kafkarium_view::{
     BrokerState, ClusterTime, GroupState, NodeName, PartitionSeverity, PredictedCommandEffect,
@@ -59,6 +60,27 @@ pub fn partition_facts<'a>(
         elr: &state.elr,
         is_under_replicated: state.is_under_replicated(),
         min_isr,
+    }
+}
+
+/// The facts of a producer at `wall_ms`, in milliseconds since 1970 UTC.
+pub fn producer_facts(account: ProducerAccount, wall_ms: i64) -> ProducerFacts {
+    const MEASURED_BY_BROKERS: &str = "brokers do not see what a client gives up or still holds, \
+                                       so compare `outage TOPIC` instead";
+
+    let waited_ms =
+        account.waiting.map(|waiting| u64::try_from(wall_ms - waiting.since_wall_ms).unwrap_or(0));
+    let longest_latency_ms = match (account.latency, waited_ms) {
+        (Ok(latency), _) => Count::Exact(latency.longest_ms.max(waited_ms.unwrap_or(0)))
+            .at_least_if(latency.lower_bound.then_some(MEASURED_BY_BROKERS)),
+        (Err(UnknownLatency::NothingAcknowledged), Some(waited_ms)) => Count::Exact(waited_ms),
+        (Err(reason), _) => Count::unknown(reason.to_string()),
+    };
+    ProducerFacts {
+        acked: account.acknowledged,
+        lost: account.lost,
+        failed: account.failed,
+        longest_latency_ms,
     }
 }
 
@@ -318,9 +340,11 @@ impl ClusterFacts for Observer {
         }
 
         match count_records(metric, self.ledger.report(), self.ledger.audit()) {
-            Count::Unknown(_) if self.host.is_attached() => Count::unknown(
-                "an attached cluster counts only those of `produce --rate`, and none has run",
-            ),
+            Count::Unknown(_) if self.host.is_attached() && self.ledger.report().is_none() => {
+                Count::unknown(
+                    "an attached cluster counts only those of `produce --rate`, and none has run",
+                )
+            }
             count => count.at_least_if(
                 (metric.is_loss() && self.ledger.awaits_log_end)
                     .then_some("a leader has not returned the end of its log"),
@@ -328,12 +352,23 @@ impl ClusterFacts for Observer {
         }
     }
 
+    fn producer_names(&self) -> BTreeSet<Arc<str>> {
+        self.account_reader().names()
+    }
+
+    fn producer_facts(&self, name: &str) -> Option<ProducerFacts> {
+        Some(producer_facts(self.account_reader().account(name)?, self.time().wall_ms))
+    }
+
     fn longest_outage_ms(&self, topic: &str) -> Count {
         if self.host.is_attached() {
             return Count::unknown("the polls of an attached cluster do not show its outages");
         }
 
-        let longest_ms = self.outage_times().longest_ms(topic, self.timeline.now_ms());
+        let Some(id) = self.metadata.image().topic_ids.get(topic) else {
+            return Count::unknown("there is no such topic");
+        };
+        let longest_ms = self.outage_times().longest_ms(*id, self.timeline.now_ms());
         Count::Exact(longest_ms).at_least_if(self.rules.unknown_since_ms().map(|_| EVENTS_DROPPED))
     }
 

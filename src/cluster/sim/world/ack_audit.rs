@@ -8,7 +8,7 @@
 use super::{SimBroker, SimProcessState, World};
 use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_cluster::ack_audit::{
-    AckAudit, AckAuditPass, AckAuditPendingBatches, requires_audit,
+    AckAudit, AckAuditPass, AckAuditPendingBatches, concerns_audit, requires_audit,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::log::StoredLog;
@@ -64,8 +64,8 @@ impl World {
 
     pub(super) fn audit_event(&mut self, id: BrokerId, event: &EventKind) {
         let Some(state) = &mut self.ack_audit else { return };
-        if requires_audit(event) {
-            state.is_due = true;
+        state.is_due |= requires_audit(event);
+        if concerns_audit(event) {
             state.audit.on_event(event);
         }
 

@@ -44,6 +44,11 @@ impl World {
         if let RecordMetric::Lost(scope) = metric {
             return self.check_losses().unwrap_or_default().count(scope, ledger.as_ref());
         }
+        if let RecordMetric::LostBy(name) = metric {
+            let losses = self.check_losses().unwrap_or_default();
+            let count = self.read_accounts(|accounts| losses.count_by(name, accounts));
+            return count.unwrap_or_else(|| metric.to_count(None));
+        }
         if ledger.is_none() {
             return metric.to_count(None);
         }

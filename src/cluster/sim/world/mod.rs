@@ -330,8 +330,8 @@ impl World {
         let Some(image) = self.newest_image().cloned() else { return };
         let Some(node) = self.nodes.values().next() else { return };
 
-        let damaged = self.ack_audit().map(AckAudit::damaged_offsets).unwrap_or_default();
-        let may_be_compacted = damaged.compaction_test(&image, &node.config.cluster);
+        let gaps = self.ack_audit().map(AckAudit::known_gaps).unwrap_or_default();
+        let may_be_compacted = gaps.compaction_test(&image, &node.config.cluster);
         self.command_ledger.forget_compacted_records(may_be_compacted);
     }
 

@@ -8,10 +8,9 @@
 use super::World;
 use kafkarium_cluster::execute::LogCheckLimiter;
 use kafkarium_command::ClusterPredicate;
-use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_protocol::ids::BrokerId;
 
-/// All that the numbers of leaderless and under-replicated partitions depend on.
+/// All that the numbers of partitions with a problem depend on.
 #[derive(Debug, PartialEq, Eq)]
 struct PartitionCountInputs {
     /// The end offset and the epoch of the newest metadata.
@@ -50,13 +49,7 @@ impl PredicateWatch {
 
     /// Whether the condition holds, by the cached counts of records.
     pub fn holds(&mut self, world: &World) -> bool {
-        let counts_partitions = matches!(
-            self.predicate,
-            ClusterPredicate::ClusterMetric {
-                count: ClusterMetric::UnderReplicated | ClusterMetric::Leaderless,
-                ..
-            }
-        );
+        let counts_partitions = self.predicate.partition_problem().is_some();
         let inputs = counts_partitions.then(|| PartitionCountInputs::of(world));
         if counts_partitions && inputs == self.false_with {
             return false;
@@ -71,7 +64,7 @@ impl PredicateWatch {
 
     /// Whether a `wait` ends now: its condition holds, and the logs confirm a cached count.
     pub(crate) fn ends_wait(&mut self, world: &World) -> bool {
-        self.holds(world)
+        (self.predicate.ignores_cached_counts() || self.holds(world))
             && (self.predicate.metric_counted_in_logs().is_none()
                 || (self.log_checks.try_acquire(world.now)
                     && world.check_predicate(&self.predicate).holds))

@@ -13,6 +13,8 @@ use crate::{CoordinatorLookup, PartitionArg};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// What the process of a node does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,6 +57,18 @@ pub struct PartitionFacts<'a> {
     pub is_under_replicated: bool,
     /// The smallest ISR that accepts a write with `acks=all`; `None` if it is unknown.
     pub min_isr: Option<usize>,
+}
+
+/// What has become of the writes of a load or an application.
+#[derive(Debug, Clone)]
+pub struct ProducerFacts {
+    pub acked: Count,
+    /// By the last reports of the ledger and the audit, which may be behind the logs.
+    pub lost: Count,
+    /// The records that it has given up, skipped or abandoned.
+    pub failed: Count,
+    /// The longest wait of a record so far, also of one that still waits, in milliseconds.
+    pub longest_latency_ms: Count,
 }
 
 /// The facts of a cluster at one moment. `None` from a method means that the value is unknown.
@@ -117,6 +131,12 @@ pub trait ClusterFacts {
     /// A number of records by the last reports of the ledger and the audit, which may be behind the
     /// logs.
     fn record_count(&self, metric: RecordMetric) -> Count;
+
+    /// The loads and the applications that have produced.
+    fn producer_names(&self) -> BTreeSet<Arc<str>>;
+
+    /// One of those producers; `None` for any other name.
+    fn producer_facts(&self, name: &str) -> Option<ProducerFacts>;
 
     /// A consumer group; `None` if there is none of that name, or no coordinator responds.
     fn group_metrics(&self, group: &str) -> Option<GroupPredicateValues>;

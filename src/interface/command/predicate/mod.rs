@@ -14,7 +14,7 @@ mod sentence;
 mod syntax;
 
 pub use count::Count;
-pub use facts::{ClusterFacts, NodeActivity, NodeFacts, PartitionFacts};
+pub use facts::{ClusterFacts, NodeActivity, NodeFacts, PartitionFacts, ProducerFacts};
 pub use numbers::{LossScope, NamedMetric, RecordMetric};
 pub use partitions::{DownRule, PartitionProblem, certainly_down_brokers, down_brokers};
 pub(crate) use syntax::COMPARISONS;
@@ -428,7 +428,7 @@ pub enum ClusterPredicate {
     },
     /// `lost = 0`, `alive >= 2`.
     ClusterMetric { count: ClusterMetric, comparison: ComparisonOp, value: u64 },
-    /// `lost in orders = 0`, `outage orders < 2s`.
+    /// `lost in orders = 0`, `latency shop < 5s`.
     NamedMetric {
         metric: NamedMetric,
         /// The topic or the producer.
@@ -828,7 +828,7 @@ impl ReplicaListKind {
 }
 
 /// The words with which a condition can begin, for errors and completion.
-pub(crate) const SUBJECTS: [&str; 39] = [
+pub(crate) const SUBJECTS: [&str; 41] = [
     "leader",
     "isr",
     "elr",
@@ -867,5 +867,7 @@ pub(crate) const SUBJECTS: [&str; 39] = [
     "leaderless",
     "offline",
     "outage",
+    "latency",
+    "failed",
     "faults",
 ];

@@ -4,6 +4,7 @@
 
 use super::{
     ClusterFacts, ClusterMetric, ClusterPredicate, Count, PartitionProblem, PredicateResult,
+    ProducerFacts,
 };
 use crate::{Acks, PartitionArg};
 use kafkarium_base::format::format_duration;
@@ -23,6 +24,16 @@ pub enum NamedMetric {
     /// `outage orders`: the longest time in which one of the topic's partitions accepted no write
     /// with `acks=all`.
     Outage,
+    /// `acked by shop`: the acknowledged records of a load or an application.
+    #[strum(serialize = "acked by")]
+    AckedBy,
+    /// `lost by shop`: those of them that are lost.
+    #[strum(serialize = "lost by")]
+    LostBy,
+    /// `failed shop`: the records that a load has given up, skipped or abandoned.
+    Failed,
+    /// `latency shop`: the longest time for which a record has waited for its acknowledgement.
+    Latency,
 }
 
 impl NamedMetric {
@@ -33,7 +44,7 @@ impl NamedMetric {
 
     /// Whether it is a time in milliseconds, and not a number of records.
     pub fn is_duration(self) -> bool {
-        self == NamedMetric::Outage
+        matches!(self, NamedMetric::Outage | NamedMetric::Latency)
     }
 
     /// Whether it is about a topic, and not about a producer.
@@ -48,18 +59,38 @@ impl NamedMetric {
         cluster: &dyn ClusterFacts,
         in_logs: Option<Count>,
     ) -> Count {
-        if let Err(unknown) = check_topic_exists(name, cluster) {
-            return unknown;
-        }
+        let count = if self.is_of_topic() {
+            check_topic_exists(name, cluster).map(|()| self.read_topic(name, cluster, in_logs))
+        } else {
+            find_producer(name, cluster).map(|producer| self.read_producer(producer, in_logs))
+        };
+        count.unwrap_or_else(Count::unknown)
+    }
 
+    fn read_topic(self, topic: &str, cluster: &dyn ClusterFacts, in_logs: Option<Count>) -> Count {
         match self {
-            NamedMetric::LostIn => in_logs.unwrap_or_else(|| {
-                cluster.record_count(RecordMetric::Lost(LossScope::Topic(name)))
-            }),
-            NamedMetric::Outage if is_internal(name) => {
+            NamedMetric::Outage if is_internal(topic) => {
                 Count::unknown("the outages of internal topics are not measured")
             }
-            NamedMetric::Outage => cluster.longest_outage_ms(name),
+            NamedMetric::Outage => cluster.longest_outage_ms(topic),
+            _ => in_logs.unwrap_or_else(|| {
+                cluster.record_count(RecordMetric::Lost(LossScope::Topic(topic)))
+            }),
+        }
+    }
+
+    fn read_producer(self, producer: ProducerFacts, in_logs: Option<Count>) -> Count {
+        match self {
+            NamedMetric::Failed => producer.failed,
+            NamedMetric::Latency => producer.longest_latency_ms,
+            _ if producer.acked == Count::Exact(0) => {
+                Count::unknown("none of its records is acknowledged yet")
+            }
+            NamedMetric::LostBy if producer.acked.least().is_some() => {
+                in_logs.unwrap_or(producer.lost)
+            }
+            // Without acknowledgements, the losses are unknown for the same reason.
+            _ => producer.acked,
         }
     }
 
@@ -69,7 +100,8 @@ impl NamedMetric {
     }
 }
 
-fn check_topic_exists(topic: &str, cluster: &dyn ClusterFacts) -> Result<(), Count> {
+/// Fails with the names of the topics if there is none of this name.
+fn check_topic_exists(topic: &str, cluster: &dyn ClusterFacts) -> Result<(), String> {
     let first = PartitionArg { topic: topic.to_owned(), partition: 0 };
     if cluster.partition_facts(&first).is_some() {
         return Ok(());
@@ -79,17 +111,25 @@ fn check_topic_exists(topic: &str, cluster: &dyn ClusterFacts) -> Result<(), Cou
     Err(unknown_name("topic", topics.filter(|topic| !is_internal(topic)).collect()))
 }
 
-/// The count for a name that no topic or producer has. It lists the names that exist.
-fn unknown_name(noun: &str, names: BTreeSet<&str>) -> Count {
+/// Fails with the names of the producers if there is none of this name.
+fn find_producer(name: &str, cluster: &dyn ClusterFacts) -> Result<ProducerFacts, String> {
+    cluster.producer_facts(name).ok_or_else(|| {
+        let noun = if cluster.is_attached() { "load of `produce --rate`" } else { "producer" };
+        unknown_name(noun, cluster.producer_names().iter().map(|name| &**name).collect())
+    })
+}
+
+/// The reason for a name that no topic or producer has. It lists the names that exist.
+fn unknown_name(noun: &str, names: BTreeSet<&str>) -> String {
     if names.is_empty() {
-        return Count::unknown(format!("there is no {noun} yet"));
+        return format!("there is no {noun} yet");
     }
 
     let mut listed = Vec::from_iter(names.iter().copied().take(LISTED_NAMES_MAX)).join(", ");
     if names.len() > LISTED_NAMES_MAX {
         listed += &format!(" and {} more", names.len() - LISTED_NAMES_MAX);
     }
-    Count::unknown(format!("there is no such {noun}, only {listed}"))
+    format!("there is no such {noun}, only {listed}")
 }
 
 /// Which lost records are counted.
@@ -112,12 +152,17 @@ pub enum RecordMetric<'a> {
     Duplicated,
     Reordered,
     Lost(LossScope<'a>),
+    /// The lost records of the producer with this name.
+    LostBy(&'a str),
 }
 
 impl RecordMetric<'_> {
     /// Whether it counts acknowledged records that are lost.
     pub fn is_loss(self) -> bool {
-        matches!(self, RecordMetric::Lost(scope) if scope != LossScope::Acks(Acks::None))
+        match self {
+            RecordMetric::Lost(scope) => scope != LossScope::Acks(Acks::None),
+            other => matches!(other, RecordMetric::LostBy(_)),
+        }
     }
 
     /// Whether a hosted cluster reads its logs for it, because the cached count may be behind.
@@ -131,7 +176,7 @@ impl RecordMetric<'_> {
             RecordMetric::Lost(LossScope::All) => {
                 "no record is acknowledged yet, or a leader does not answer"
             }
-            RecordMetric::Lost(LossScope::Topic(_)) => {
+            RecordMetric::Lost(LossScope::Topic(_)) | RecordMetric::LostBy(_) => {
                 "none of its records is acknowledged yet, or a leader does not answer"
             }
             RecordMetric::Lost(LossScope::Acks(Acks::None)) => {
@@ -218,8 +263,23 @@ impl ClusterPredicate {
             ClusterPredicate::NamedMetric { metric: NamedMetric::LostIn, name, .. } => {
                 Some(RecordMetric::Lost(LossScope::Topic(name)))
             }
+            ClusterPredicate::NamedMetric { metric: NamedMetric::LostBy, name, .. } => {
+                Some(RecordMetric::LostBy(name))
+            }
             _ => None,
         }
+    }
+
+    /// Whether a `wait` reads the logs even while the condition is false by the cached counts.
+    /// Those are unknown as long as any leader is missing, also that of an unrelated topic.
+    pub fn ignores_cached_counts(&self) -> bool {
+        matches!(self, ClusterPredicate::NamedMetric { .. })
+            && self.metric_counted_in_logs().is_some()
+    }
+
+    /// Whether it is about a load or an application that produces.
+    pub fn is_of_producer(&self) -> bool {
+        matches!(self, ClusterPredicate::NamedMetric { metric, .. } if !metric.is_of_topic())
     }
 
     /// Whether only an observer knows its value, which a simulated cluster may lack.

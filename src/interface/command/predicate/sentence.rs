@@ -149,6 +149,10 @@ impl NamedMetric {
         match self {
             NamedMetric::LostIn => format!("the number of lost records in {name}"),
             NamedMetric::Outage => format!("the longest outage of {name}"),
+            NamedMetric::AckedBy => format!("the number of acknowledged records of {name}"),
+            NamedMetric::LostBy => format!("the number of lost records of {name}"),
+            NamedMetric::Failed => format!("the number of records that {name} has given up"),
+            NamedMetric::Latency => format!("the longest latency of {name}"),
         }
     }
 }

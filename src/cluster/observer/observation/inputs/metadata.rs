@@ -90,7 +90,7 @@ impl Observer {
             }
         }
 
-        self.partitions.longest_outages.forget(&topic.name);
+        self.outages.longest.forget(id);
         self.metadata.record_deleted_topic(topic.name.clone());
     }
 

@@ -24,6 +24,7 @@ use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_view::accounts::LoadAccounts;
 use kafkarium_view::ledger::LedgerReport;
 use kafkarium_view::{ClusterTime, ViewTimeMode};
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::path::Path;
 
@@ -138,7 +139,9 @@ impl Observer {
             }
         }
 
+        let without_clients = self.faults.brokers_without_clients();
         if self.faults.set_active(faults, &mut self.timeline) {
+            self.track_client_links(&without_clients);
             self.brokers.set_fault_badges(self.faults.active());
             self.changes.record_state_change();
         }
@@ -158,7 +161,9 @@ impl Observer {
 
     /// Sets the faults and the traffic of links.
     pub fn set_links(&mut self, reports: Vec<NetworkLinkReport>) {
+        let without_clients = self.faults.brokers_without_clients();
         self.faults.set_links(reports, self.timeline.now_ms());
+        self.track_client_links(&without_clients);
     }
 
     /// Applies the brokers' counts of their clients since the last call. `process_of` finds the
@@ -225,6 +230,9 @@ impl Observer {
             let readable_in = std::mem::take(&mut report.readable_in);
             report.counts.unavailable = self.partitions.count_unavailable(&readable_in);
             report.has_deleted_records = self.partitions.has_deleted_records(&readable_in);
+
+            let topics = BTreeSet::from_iter(readable_in.keys().map(|partition| &partition.topic));
+            report.readable_topics = topics.into_iter().cloned().collect();
         }
 
         if report.as_ref() != self.ledger.report() {

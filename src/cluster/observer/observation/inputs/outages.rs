@@ -8,8 +8,10 @@ use super::super::outages::{OutageReason, WriteOutage};
 use super::super::partition::{ObservedPartition, liveness_of};
 use super::super::partitions::write_obstacle::{WriteObstacle, is_down};
 use kafkarium_engine::observe::{CausalEventId, ReplicaRole, ReplicaStateReport};
+use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{BrokerState, PartitionSeverity};
+use std::collections::BTreeSet;
 
 /// A fault behind an outage.
 #[derive(Debug, Clone, Copy)]
@@ -22,6 +24,24 @@ impl Observer {
     /// Whether a partition has an outage, whose end only further snapshots show.
     pub fn has_open_outage(&self) -> bool {
         self.outages.is_any_open()
+    }
+
+    /// Follows a change of the faults, before which clients could not reach the brokers `before`.
+    /// No report of a broker shows that.
+    pub(super) fn track_client_links(&mut self, before: &BTreeSet<BrokerId>) {
+        let changed = before ^ &self.faults.brokers_without_clients();
+        if changed.is_empty() {
+            return;
+        }
+
+        let is_affected = |partition: &&ObservedPartition| {
+            partition.state.leader.is_some_and(|leader| changed.contains(&leader))
+        };
+        let affected = self.partitions.iter().filter(is_affected);
+        let affected = affected.map(|one| (one.id, one.counted.has_working_isr()));
+        for (id, has_working_isr) in Vec::from_iter(affected) {
+            self.track_outage(id, self.timeline.now_ms(), has_working_isr);
+        }
     }
 
     /// Follows a change of a partition that has happened at `at_ms`. `had_working_isr` is its state
@@ -71,6 +91,10 @@ impl Observer {
                         let running_ms = leader.map_or(0, |leader| leader.since_ms);
                         partition.stalled_since_ms.unwrap_or(at_ms).max(cut_ms).max(running_ms)
                     }
+                    (WriteObstacle::Unreachable(leader), _) => {
+                        let cut = self.faults.cut_between(leader, CLIENTS);
+                        cut.map_or(at_ms, |fault| fault.since_ms).max(partition.leader_since_ms)
+                    }
                     // A cluster starts, a topic is created, or a leader hands over.
                     _ => return,
                 };
@@ -109,7 +133,9 @@ impl Observer {
         let leader = partition.state.leader;
 
         match obstacle {
-            WriteObstacle::Handover | WriteObstacle::BrokerStarting => None,
+            WriteObstacle::Handover
+            | WriteObstacle::BrokerStarting
+            | WriteObstacle::Unreachable(_) => None,
             _ if leader.as_ref().is_none_or(is_down) => Some(OutageReason::NoLeader),
             _ if partition.is_below_min_isr() => Some(OutageReason::BelowMinIsr),
             WriteObstacle::Cut(one, other) => {
@@ -166,8 +192,10 @@ impl Observer {
             let fault = self.faults.cut_between(one, other)?;
             Some(FaultStart { at_ms: fault.since_ms, event: self.faults.event_of(fault)? })
         };
-        if let WriteObstacle::Cut(one, other) = obstacle {
-            return Vec::from_iter(cut(one, other));
+        match obstacle {
+            WriteObstacle::Cut(one, other) => return Vec::from_iter(cut(one, other)),
+            WriteObstacle::Unreachable(leader) => return Vec::from_iter(cut(leader, CLIENTS)),
+            _ => {}
         }
 
         // Replicas outside the ISR matter only if the partition cannot do without them.

@@ -87,12 +87,7 @@ impl Observer {
         if transition.from != transition.to {
             self.on_severity_change(id, transition);
         }
-        let outage_before = self.outages.ongoing().get(&id).cloned();
         self.track_outage(id, at_ms, had_working_isr);
-        if let Some(outage) = outage_before {
-            let duration_ms = at_ms.saturating_sub(outage.since_ms);
-            self.partitions.longest_outages.record(&outage.name.topic, duration_ms);
-        }
         Some(changed)
     }
 

@@ -333,8 +333,6 @@ pub(crate) struct ObservedPartitions {
     /// The topics whose settings an attached cluster has returned.
     #[serde(skip)]
     pub(super) described_topics: Arc<BTreeSet<String>>,
-    #[serde(skip)]
-    pub(super) longest_outages: super::longest_outages::LongestOutages,
     /// How many rows were built or compared for views. A test compares it with the size of the
     /// window.
     #[serde(skip)]

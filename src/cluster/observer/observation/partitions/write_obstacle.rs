@@ -1,12 +1,15 @@
 //! What keeps a partition from acknowledging a write with `acks=all`. It follows from what the
 //! partition adds to the totals, and from the links that are cut.
 //!
+//! A link that holds or loses every message counts as cut.
+//!
 //! Not here: the times of outages (`outages`). Slowness is no obstacle.
 
 use super::partition::{
     BrokerAvailability, LivenessByBroker, ObservedPartition, PartitionTotalsContribution,
     liveness_of,
 };
+use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::PartitionSeverity;
 
@@ -21,6 +24,8 @@ pub(crate) enum WriteObstacle {
     Metadata,
     /// A record waits, and the link between these two nodes is cut.
     Cut(BrokerId, BrokerId),
+    /// The link between this leader and the clients is cut.
+    Unreachable(BrokerId),
     /// The new leader has not learned of its election.
     Handover,
 }
@@ -56,6 +61,10 @@ impl ObservedPartition {
                 WriteObstacle::Metadata
             });
         };
+
+        if is_cut(leader, CLIENTS) {
+            return Some(WriteObstacle::Unreachable(leader));
+        }
 
         let is_stalled = self.counted.severity == PartitionSeverity::Stalled;
         if (is_stalled || had_cut)

@@ -719,8 +719,10 @@ fn predicates_use_only_known_values() {
         Some(0)
     );
     assert_eq!(
-        observer.partition_metric(PartitionMetric::LogEndOffset, &named("orders-1"), None),
-        None
+        [PartitionMetric::LogEndOffset, PartitionMetric::HighWatermark]
+            .map(|metric| observer.partition_metric(metric, &named("orders-1"), None)),
+        [Some(0), None],
+        "a host knows the log of a dead leader, as the simulator does, but not what it has committed"
     );
     assert_eq!(
         (

@@ -10,7 +10,7 @@ use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_base::config::{ClusterConfig, TopicConfig};
 use kafkarium_command::predicate::{
     ClusterFacts, Count, DownRule, GroupPredicateValues, NodeActivity, NodeFacts, PartitionFacts,
-    PartitionMetric, PipelinePredicateDirection, RecordMetric, down_brokers,
+    PartitionMetric, PipelinePredicateDirection, ProducerFacts, RecordMetric, down_brokers,
 };
 use kafkarium_command::{CoordinatorLookup, PartitionArg};
 use kafkarium_engine::broker::Broker;
@@ -22,11 +22,12 @@ use kafkarium_engine::group::snapshot::GroupSnapshot;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_engine::txn::TransactionCoordinators;
+use kafkarium_observer::accounts::AccountReader;
 use kafkarium_observer::observation::groups::{
     ReadableRecords, UncommittedPartitions, group_predicate_stats, group_state,
 };
 use kafkarium_observer::observation::shares::{self, ShareLagInput};
-use kafkarium_observer::observation::{ClusterTime, partition_facts};
+use kafkarium_observer::observation::{ClusterTime, partition_facts, producer_facts};
 use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
 use kafkarium_observer::subscriptions::topics_of_members;
 use kafkarium_protocol::api::ApiKey;
@@ -34,6 +35,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::ledger::count_records;
 use kafkarium_view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -63,6 +65,24 @@ impl World {
             state.effective_min_isr(min_insync_replicas(image, config, name.0))
         });
         partition_facts(name, state, serving_leader(self, state), min_isr)
+    }
+
+    /// Reads the accounts of the producers; `None` before there is any metadata.
+    pub(crate) fn read_accounts<T>(&self, read: impl FnOnce(AccountReader) -> T) -> Option<T> {
+        let image = newest_image(self)?;
+        let has_leader =
+            |id| image.partition(id).is_some_and(|state| serving_leader(self, state).is_some());
+
+        let traffic = self.client_traffic();
+        let loads = self.load_accounts();
+        Some(read(AccountReader {
+            accounts: Some(traffic.accounts()),
+            loads: &loads,
+            audit: self.audited_losses(),
+            image,
+            loss_doubt: None,
+            has_leader: Box::new(has_leader),
+        }))
     }
 
     fn cluster_config(&self) -> Option<&ClusterConfig> {
@@ -382,10 +402,23 @@ impl ClusterFacts for World {
         Some(topic_config(newest_image(self)?, self.cluster_config()?, topic))
     }
 
+    fn producer_names(&self) -> BTreeSet<Arc<str>> {
+        self.read_accounts(|accounts| accounts.names()).unwrap_or_default()
+    }
+
+    fn producer_facts(&self, name: &str) -> Option<ProducerFacts> {
+        let account = self.read_accounts(|accounts| accounts.account(name))??;
+        Some(producer_facts(account, wall_time(self.now).0))
+    }
+
     fn longest_outage_ms(&self, topic: &str) -> Count {
-        match &self.observed_outages {
-            Some(outages) => Count::Exact(outages.longest_ms(topic, self.now.as_millis())),
-            None => Count::unknown("nothing observes this run"),
+        let id = newest_image(self).and_then(|image| image.topic_ids.get(topic));
+        match (&self.observed_outages, id) {
+            (Some(outages), Some(id)) => {
+                Count::Exact(outages.longest_ms(*id, self.now.as_millis()))
+            }
+            (Some(_), None) => Count::unknown("there is no such topic"),
+            (None, _) => Count::unknown("nothing observes this run"),
         }
     }
 
