@@ -80,7 +80,7 @@ test("an incident runs, and takes the right repair after a wrong one", async ({ 
   await expect(page.getByRole("article")).toContainText("Not repaired yet.");
   await page.reload();
   await expect(screen(page)).toContainText("LIVE");
-  await expect(screen(page)).toContainText("HEALTHY");
+  await expect(screen(page)).toContainText("2/2");
   await replicate(3);
   await expect(button(page, "replay what happened")).toBeVisible();
 });

@@ -276,6 +276,7 @@ pub struct AnswerVotes {
 
 /// The present step of a lesson.
 #[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct LessonText {
     pub title: String,
     pub size: LessonTextSize,
