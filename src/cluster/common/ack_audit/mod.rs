@@ -1,8 +1,8 @@
 //! The ledger for all producers: checks whether acknowledged records can still be read.
 //!
-//! The host stores the offset, the leader epoch, the checksum and the recipient of each acknowledged
-//! batch, 24 bytes. A check compares them with the batch headers in the leader's log: all of them after a
-//! change of leaders, otherwise only the new ones.
+//! The host stores the offset, the leader epoch, the checksum and the recipient of each
+//! acknowledged batch, 24 bytes. A check compares them with the batch headers in the leader's log:
+//! all of them after a change of leaders, otherwise only the new ones.
 //!
 //! Invariants: the memory is bounded. A broker checks `CHECK_BATCHES_MAX` batches at a time at
 //! most, in about `CHECK_BYTES_MAX` of its logs. Records that retention, compaction or the deletion

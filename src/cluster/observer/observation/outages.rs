@@ -38,7 +38,7 @@ pub(crate) enum OutageReason {
     AwaitsFollower(BrokerId),
 }
 
-/// The partitions of some outages, each with its reason if that is known.
+/// The partitions of some outages, each with its longest reason if that is known.
 pub(crate) type OutageReasons = BTreeMap<PartitionId, Option<OutageReason>>;
 
 /// The outages of a line on the timeline.
@@ -56,6 +56,15 @@ pub(crate) struct PastOutageLine {
 /// The last lines, the oldest first. Recorded states share them.
 pub(crate) type PastOutages = Arc<Vec<PastOutageLine>>;
 
+/// The reasons that an outage no longer has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct EarlierReasons {
+    /// The one that has lasted longest, after its duration in milliseconds.
+    longest: Option<(u64, OutageReason)>,
+    /// When the last one has ended, in milliseconds.
+    until_ms: u64,
+}
+
 /// An outage that lasts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct WriteOutage {
@@ -68,6 +77,9 @@ pub(crate) struct WriteOutage {
     /// The last reason that was known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<OutageReason>,
+    /// The reasons before it.
+    #[serde(skip)]
+    pub(crate) earlier_reasons: EarlierReasons,
     /// The leader epoch and the high watermark at which a record has waited behind a cut link.
     #[serde(skip)]
     pub(crate) cut_at: Option<(i32, Option<i64>)>,
@@ -79,6 +91,21 @@ pub(crate) struct WriteOutage {
 impl WriteOutage {
     pub(crate) fn add_faults(&mut self, faults: &[CausalEventId]) {
         add_distinct(&mut self.faults, faults);
+    }
+
+    pub(crate) fn set_reason(&mut self, reason: OutageReason, at_ms: u64) {
+        if self.reason.is_some_and(|known| known != reason) {
+            let longest = self.longest_reason(at_ms);
+            self.earlier_reasons = EarlierReasons { longest, until_ms: at_ms };
+        }
+        self.reason = Some(reason);
+    }
+
+    /// The reason that has lasted longest until `at_ms`, after its duration in milliseconds. The
+    /// last one can be brief: a new leader is reported before the ISR that lacks the old one.
+    fn longest_reason(&self, at_ms: u64) -> Option<(u64, OutageReason)> {
+        let present_ms = at_ms.saturating_sub(self.since_ms.max(self.earlier_reasons.until_ms));
+        self.earlier_reasons.longest.max(self.reason.map(|reason| (present_ms, reason)))
     }
 }
 
@@ -182,7 +209,7 @@ impl ObservedOutages {
         let duration_ms = at_ms.saturating_sub(outage.since_ms);
         self.longest.record(id.topic, duration_ms);
         if duration_ms >= REPORTED_FROM_MS {
-            line.partitions.insert(id, outage.reason);
+            line.partitions.insert(id, outage.longest_reason(at_ms).map(|(_, reason)| reason));
             line.longest_ms = line.longest_ms.max(duration_ms);
             add_distinct(&mut line.faults, &outage.faults);
             line.unreported.push(EndedOutage { id, name: outage.name, at_ms, duration_ms });

@@ -4,7 +4,7 @@
 //! Invariant: an attached cluster has no outages, because its polls do not show their times.
 
 use super::super::Observer;
-use super::super::outages::{OutageReason, WriteOutage};
+use super::super::outages::{EarlierReasons, OutageReason, WriteOutage};
 use super::super::partition::{ObservedPartition, liveness_of};
 use super::super::partitions::write_obstacle::{WriteObstacle, is_down};
 use kafkarium_engine::observe::{CausalEventId, ReplicaRole, ReplicaStateReport};
@@ -104,6 +104,7 @@ impl Observer {
                     cause: newest_fault.map(|fault| fault.event),
                     faults: Vec::new(),
                     reason: None,
+                    earlier_reasons: EarlierReasons::default(),
                     cut_at: None,
                     is_by_metadata: true,
                 }
@@ -111,7 +112,9 @@ impl Observer {
         };
 
         outage.add_faults(&Vec::from_iter(faults.iter().map(|fault| fault.event)));
-        outage.reason = self.outage_reason(partition, obstacle).or(outage.reason);
+        if let Some(reason) = self.outage_reason(partition, obstacle) {
+            outage.set_reason(reason, at_ms);
+        }
         if matches!(obstacle, WriteObstacle::Cut(..))
             && partition.counted.severity == PartitionSeverity::Stalled
         {
