@@ -34,10 +34,20 @@ pub(crate) struct PtyTerminal {
 
 impl PtyTerminal {
     /// A terminal with a program in it.
-    pub(crate) fn start(mut command: Command, columns: u16, rows: u16) -> PtyTerminal {
+    pub(crate) fn start(command: Command, columns: u16, rows: u16) -> PtyTerminal {
+        PtyTerminal::start_as("xterm-256color", command, columns, rows)
+    }
+
+    /// The same with this value of `TERM`.
+    pub(crate) fn start_as(
+        term: &str,
+        mut command: Command,
+        columns: u16,
+        rows: u16,
+    ) -> PtyTerminal {
         let (pty, inside) = blocking::open().expect("a pseudo-terminal");
         pty.resize(Size::new(rows, columns)).expect("a terminal of this size");
-        command.env("TERM", "xterm-256color");
+        command.env("TERM", term);
         command.env("LANG", "C.UTF-8");
         command.env("RUST_BACKTRACE", "0");
         command.env_remove("LC_ALL");

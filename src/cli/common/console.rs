@@ -35,7 +35,7 @@ pub(crate) struct ConsoleArgs {
     #[arg(long)]
     no_mouse: bool,
     /// Print lines instead of screens, for screen readers, logs and pipes; the default without a
-    /// terminal
+    /// terminal, and with TERM=dumb
     #[arg(long)]
     plain: bool,
     /// Record the screen: FILE.svg is an animated picture, and FILE.cast an asciicast with a marker
@@ -63,9 +63,11 @@ impl ConsoleArgs {
         }
     }
 
-    /// Whether there is no terminal for the screen or for the keys.
+    /// Whether there is no terminal for the screen or for the keys, or it cannot move its cursor.
     pub(crate) fn is_line_mode(&self) -> bool {
-        self.plain || !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal()
+        let has_terminal = std::io::stdout().is_terminal() && std::io::stdin().is_terminal();
+        let is_dumb = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
+        self.plain || !has_terminal || is_dumb
     }
 
     /// The console as lines, until there is nothing more to read or the process is asked to end.

@@ -10,6 +10,7 @@
 
 pub mod animation;
 mod asciicast;
+mod backend;
 mod clipboard;
 mod decoder;
 mod events;

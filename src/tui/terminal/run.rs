@@ -7,6 +7,7 @@
 //! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing
 //! (`draw`).
 
+use super::backend::EmojiSafeBackend;
 use super::decoder::TerminalEvent;
 use super::formats::{self, AsciicastVersion};
 use super::recording::{ScreenRecording, TeeStdout, TerminalOutputCapture};
@@ -234,7 +235,7 @@ fn port_prompt_loop(
 fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
     let variable = |name: &str| std::env::var(name).unwrap_or_default();
     let term = variable("TERM");
-    let is_basic = matches!(&term[..], "linux" | "dumb" | "");
+    let is_basic = matches!(&term[..], "linux" | "");
     let probe = if is_basic {
         TerminalFeatures::default()
     } else {
@@ -276,14 +277,14 @@ fn is_terminal_closed(error: &io::Error) -> bool {
 struct TerminalRenderer {
     /// Its `drop` panics if the terminal is closed: it fails to show the cursor, and prints that
     /// error. [`terminal::restore`] shows the cursor instead, and the two frames are leaked.
-    terminal: ManuallyDrop<Terminal<CrosstermBackend<TeeStdout>>>,
+    terminal: ManuallyDrop<Terminal<EmojiSafeBackend<TeeStdout>>>,
     capture: TerminalOutputCapture,
 }
 
 impl TerminalRenderer {
     fn new() -> io::Result<TerminalRenderer> {
         let capture = TerminalOutputCapture::default();
-        let backend = CrosstermBackend::new(TeeStdout::new(&capture));
+        let backend = EmojiSafeBackend(CrosstermBackend::new(TeeStdout::new(&capture)));
         let terminal = Terminal::with_options(backend, TerminalOptions::default())?;
         Ok(TerminalRenderer { terminal: ManuallyDrop::new(terminal), capture })
     }

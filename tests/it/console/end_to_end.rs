@@ -5,6 +5,7 @@
 use crate::support::console::demo::{
     isr_of, leader_of, up_command, wait_for_leader, wait_until_healthy,
 };
+use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
 
 #[test]
@@ -61,4 +62,14 @@ fn the_console_shows_a_warning_of_the_start() {
     );
     terminal
         .wait_until("the warning", |terminal| terminal.text().contains("The start has a warning"));
+}
+
+#[test]
+fn a_dumb_terminal_gets_lines() {
+    let home = tempfile::tempdir().expect("a folder");
+    let mut command = kafkarium_command(home.path());
+    command.args(["up", "--sim"]);
+    let mut terminal = PtyTerminal::start_as("dumb", command, 100, 30);
+    terminal.wait_for_text("Broker 3");
+    assert!(terminal.is_cooked() && !terminal.screen.screen().alternate_screen());
 }

@@ -2,7 +2,7 @@
 
 use crate::support::console::assert_shows;
 use crate::support::console::{FakeConsole, theme};
-use kafkarium_tui::input::KeyCode;
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::{SqlCell, SqlQueryState, SqlResult};
@@ -70,4 +70,16 @@ fn a_query_runs_on_enter_and_not_before() {
     assert!(console.cluster.sql_query.as_deref().is_some_and(|sql| sql.ends_with("limit 2")));
     console.press(KeyCode::Esc);
     assert_eq!((console.cluster.sql_query.as_deref(), console.model.query.is_none()), (None, true));
+}
+
+#[test]
+fn control_j_starts_a_new_line() {
+    let mut console = console_with_result(80, 24, sql_result(&[["Bern", "1"]]));
+    console.keys("e");
+    assert_shows(&console.text(), &["Ctrl-J new line"]);
+
+    console.send(Msg::Key(KeyEvent::new(KeyCode::Char('j'), KeyModifiers::CONTROL)));
+    console.keys("limit 2");
+    console.press(KeyCode::Enter);
+    assert!(console.cluster.sql_query.as_deref().is_some_and(|sql| sql.ends_with("1\nlimit 2")));
 }

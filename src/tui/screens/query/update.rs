@@ -151,7 +151,7 @@ pub(super) fn typing_keys(model: &Model) -> Option<&'static [KeyLabel<'static>]>
     if query.save_name.is_some() {
         Some(&[(ENTER, "save"), ("Esc", "cancel")])
     } else if query.is_typing {
-        Some(&[(ENTER, "run"), ("Alt-↵", "new line"), ("Esc", "cancel")])
+        Some(&[(ENTER, "run"), ("Ctrl-J", "new line"), ("Esc", "cancel")])
     } else {
         None
     }
@@ -206,6 +206,9 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
             query.is_typing = false;
         }
         KeyCode::Enter if begins_line => insert_text(&mut query.input, "\n"),
+        KeyCode::Char('j') if key.modifiers.contains(KeyModifiers::CONTROL) => {
+            insert_text(&mut query.input, "\n");
+        }
         KeyCode::Enter => return Some(run_query(model)),
         KeyCode::Tab => accept_suggestion(query),
         KeyCode::Up | KeyCode::Down => move_cursor_vertically(query, key.code == KeyCode::Down),
