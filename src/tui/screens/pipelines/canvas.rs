@@ -15,9 +15,11 @@ use kafkarium_view::{PipelineEdge, PipelineGraph};
 use ratatui::layout::{Position, Rect};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The least and greatest width of a box.
+/// The least width of a box, and the greatest unless a name needs more.
 const BOX_CELLS_MIN: u16 = 16;
 const BOX_CELLS_MAX: u16 = 24;
+/// The border of a box and the blanks inside it, at both sides.
+const BOX_FRAME_CELLS: u16 = 4;
 /// The least and greatest width of the gap between two boxes.
 const GAP_CELLS_MIN: u16 = 9;
 const GAP_CELLS_MAX: u16 = 14;
@@ -47,18 +49,30 @@ pub(super) struct PipelineNodeGrid {
 
 impl PipelineNodeGrid {
     /// Sizes the boxes for an area. If not all fit, the selected one is as central as possible.
+    /// `None` if a name does not fit into its box.
     pub(super) fn new(
         plan: &PipelineGraphLayout,
         area: Rect,
         selected: Option<&SelectablePipelineNode>,
-    ) -> PipelineNodeGrid {
+    ) -> Option<PipelineNodeGrid> {
         let most =
             usize::from((area.width + GAP_CELLS_MIN) / (BOX_CELLS_MIN + GAP_CELLS_MIN)).max(1);
         let columns = plan.columns.clamp(1, most);
-        let column_cells = area.width / u16::try_from(columns).unwrap_or(1);
+        let column_count = u16::try_from(columns).unwrap_or(1);
+        let column_cells = area.width / column_count;
         let gap = (column_cells / 3).clamp(GAP_CELLS_MIN, GAP_CELLS_MAX);
-        let box_width =
+        let usual_width =
             column_cells.saturating_sub(gap).clamp(BOX_CELLS_MIN.min(area.width), BOX_CELLS_MAX);
+
+        // Long names get the spare cells and a part of the gaps, but never another column's.
+        let names = plan.slots.iter().filter_map(|slot| slot.node.as_ref());
+        let widest_name = names.map(|node| width(node.name())).max().unwrap_or(0);
+        let box_width = usual_width.max(widest_name.saturating_add(BOX_FRAME_CELLS));
+        let gap_cells = area.width.checked_sub(box_width.checked_mul(column_count)?)?;
+        let gap = gap_cells.checked_div(column_count - 1).map_or(gap, |room| room.min(gap));
+        if gap < GAP_CELLS_MIN {
+            return None;
+        }
 
         // A low area first loses the row between two boxes, and then a row of each box.
         let fits = |height: u16, between: u16| {
@@ -75,7 +89,7 @@ impl PipelineNodeGrid {
         let first = |at: usize, room: usize, all: usize| {
             at.saturating_sub(room / 2).min(all.saturating_sub(room))
         };
-        PipelineNodeGrid {
+        Some(PipelineNodeGrid {
             area,
             box_width,
             gap,
@@ -85,7 +99,7 @@ impl PipelineNodeGrid {
             columns,
             first_row: slot.map_or(0, |slot| first(slot.row, rows, plan.rows)),
             rows,
-        }
+        })
     }
 
     /// The cells of a place, if it is visible.

@@ -2,7 +2,6 @@
 //!
 //! Invariant: the selection is a name, because the layout can change with every view.
 
-use super::canvas::PipelineNodeGrid;
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::list::PipelineTreeRow;
 use super::state::PipelineRowKey;
@@ -35,7 +34,7 @@ pub(super) fn open_graph(model: &mut Model) -> Vec<Cmd> {
 
 /// Whether a sorted list is shown in place of the tree.
 pub(super) fn shows_sorted_list(model: &Model) -> bool {
-    model.pipelines.list.order.is_some() && model.layout().is_some_and(view::uses_list_layout)
+    model.pipelines.list.order.is_some() && view::uses_list_layout(model)
 }
 
 /// Goes one step back: from a sorted list to the tree, and from there to the Cluster screen.
@@ -55,7 +54,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some(pipelines) = shown.pipelines.as_deref() else { return Vec::new() };
     let Some(selected) = model.pipelines.selected_node(pipelines) else { return Vec::new() };
 
-    let is_list = model.layout().is_some_and(view::uses_list_layout);
+    let is_list = view::uses_list_layout(model);
     if is_list && !to.is_horizontal() {
         return move_in_focused(model, to);
     }
@@ -288,15 +287,11 @@ pub(super) fn on_click(
 ) -> Option<Vec<Cmd>> {
     let shown = Arc::clone(&model.view);
     let pipelines = shown.pipelines.as_deref()?;
-    if view::uses_list_layout(frame) {
-        return None;
-    }
 
     let arranged = model.pipelines.layout.arrange(pipelines);
     let plan = &arranged.plan;
     let selected = model.pipelines.selected_node(pipelines);
-    let found = PipelineNodeGrid::new(plan, view::graph_area(frame), selected.as_ref())
-        .node_at(plan, click.at);
+    let found = view::graph_grid(plan, frame, selected.as_ref())?.node_at(plan, click.at);
     model.pipelines.chosen = Some(found?);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })
 }

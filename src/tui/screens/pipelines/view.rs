@@ -6,6 +6,8 @@
 //! │ shop.py        │─────►┃ ● 6 parts      ┃─────►│ 2 members      │
 //! ╰────────────────╯      ╰────────────────╯      ╰────────────────╯
 //! ```
+//! Invariant: no text of a box is shortened.
+//!
 //! Not here: the positions of boxes (`layout`) and the lines (`canvas`).
 
 use super::canvas::{self, PipelineNodeGrid};
@@ -14,20 +16,35 @@ use super::records::sampled_application;
 use super::{SelectablePipelineNode, details, list, records};
 use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
-use crate::list::shorten_names;
 use crate::model::Model;
-use crate::pen::{Pen, styled, truncate_middle, width};
+use crate::numbers::pluralize;
+use crate::pen::{Pen, longest_fitting, styled, width};
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, inside};
 use crate::widgets::{mark, sparkline};
 use kafkarium_view::AttachedClusterDataKind;
 use kafkarium_view::{ClusterView, PipelineGraph, short_client_id};
 use ratatui::layout::Rect;
-use std::borrow::Cow;
 
-/// Whether there is only room for a list.
-pub(super) fn uses_list_layout(frame: ScreenLayout) -> bool {
-    frame.width == WidthBreakpoint::Narrow || frame.height == HeightBreakpoint::Short
+/// The positions of the boxes; `None` if the terminal is small or a name would not fit whole, so
+/// that the screen is a list.
+pub(super) fn graph_grid(
+    plan: &PipelineGraphLayout,
+    frame: ScreenLayout,
+    selected: Option<&SelectablePipelineNode>,
+) -> Option<PipelineNodeGrid> {
+    if frame.width == WidthBreakpoint::Narrow || frame.height == HeightBreakpoint::Short {
+        return None;
+    }
+    PipelineNodeGrid::new(plan, inside(panel_areas(frame).0), selected)
+}
+
+/// Whether the screen shows a list in place of the graph.
+pub(super) fn uses_list_layout(model: &Model) -> bool {
+    let (Some(frame), Some(pipelines)) = (model.layout(), model.view.pipelines.as_deref()) else {
+        return false;
+    };
+    graph_grid(&model.pipelines.layout.arrange(pipelines).plan, frame, None).is_none()
 }
 
 /// The graph's panel, and the two below it.
@@ -46,11 +63,6 @@ fn panel_areas(frame: ScreenLayout) -> (Rect, Rect, Rect) {
     (graph, left, right)
 }
 
-/// The area of the graph.
-pub(super) fn graph_area(frame: ScreenLayout) -> Rect {
-    inside(panel_areas(frame).0)
-}
-
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(pipelines) = view.pipelines.as_deref() else { return };
@@ -58,14 +70,14 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         draw_empty_state(pen, view, frame.body);
         return;
     };
-    if uses_list_layout(frame) {
-        list::draw_list_and_details(pen, model, view, &selected, frame);
-        return;
-    }
 
     let arranged = model.pipelines.layout.arrange(pipelines);
     let plan = &arranged.plan;
-    let grid = PipelineNodeGrid::new(plan, graph_area(frame), Some(&selected));
+    let Some(grid) = graph_grid(plan, frame, Some(&selected)) else {
+        list::draw_list_and_details(pen, model, view, &selected, frame);
+        return;
+    };
+
     let (panel, left, right) = panel_areas(frame);
     Panel::new("Producers and consumers")
         .with_note(hidden_nodes_summary(plan, &grid))
@@ -73,18 +85,10 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         .draw(pen, panel);
     canvas::draw_edges(pen, pipelines, plan, &grid);
 
-    let boxes: Vec<_> = plan
-        .slots
-        .iter()
-        .filter_map(|slot| Some((slot.node.as_ref()?, grid.box_area(slot)?)))
-        .collect();
-    let name_cells = boxes.first().map_or(0, |(_, cells)| cells.width.saturating_sub(4));
-    let names = shorten_names(
-        boxes.iter().map(|(node, _)| Cow::from(&**node.name())).collect(),
-        name_cells,
-    );
-    for ((node, cells), name) in boxes.iter().zip(&names) {
-        draw_node(pen, pipelines, plan, (node, name), *cells, **node == selected);
+    for slot in &plan.slots {
+        if let (Some(node), Some(cells)) = (&slot.node, grid.box_area(slot)) {
+            draw_node(pen, pipelines, plan, node, cells, *node == selected);
+        }
     }
 
     // An application has a page for its details.
@@ -129,7 +133,7 @@ fn draw_node(
     pen: &mut Pen<'_>,
     pipelines: &PipelineGraph,
     plan: &PipelineGraphLayout,
-    (node, name): (&SelectablePipelineNode, &str),
+    node: &SelectablePipelineNode,
     cells: Rect,
     is_selected: bool,
 ) {
@@ -165,7 +169,7 @@ fn draw_node(
     }
 
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    pen.draw_text(inside.x, inside.y, inside.width, name, theme.bold(ColorRole::Text));
+    pen.draw_text(inside.x, inside.y, inside.width, node.name(), theme.bold(ColorRole::Text));
 
     let text = details::node_summary(pipelines, node);
     let (mark, style) = match health {
@@ -188,9 +192,11 @@ fn draw_node(
         None if is_slow => &["too slow"],
         None => &[],
     };
-    let mut texts = std::iter::once(text.as_str()).chain(states.iter().copied());
-    let text = texts.find(|text| width(text) <= available).unwrap_or(&text);
-    pen.draw_text(x, inside.y + 1, available, &truncate_middle(text, available), style);
+    let partitions = topic.map(|topic| pluralize(topic.partitions as u64, "part"));
+    let mut texts =
+        std::iter::once(text.as_str()).chain(states.iter().copied()).chain(partitions.as_deref());
+    let text = texts.find(|text| width(text) <= available).unwrap_or_default();
+    pen.draw_text(x, inside.y + 1, available, text, style);
 
     // A third row names an edge that has no line because it leads back, or else has the history.
     if inside.height < 3 {
@@ -213,9 +219,10 @@ fn draw_node(
             application.writes.get(line.edge)
         };
         let verb = if line.reads { "reads" } else { "writes" };
-        let text =
-            edge.map_or_else(String::new, |edge| format!("{} {verb} {}", glyphs::SINK, edge.topic));
-        let text = truncate_middle(&text, inside.width);
+        let topic = edge.map_or("", |edge| &edge.topic);
+        let texts = [format!("{verb} {topic}"), topic.to_owned(), "in a cycle".to_owned()];
+        let text = longest_fitting(&texts.each_ref().map(String::as_str), inside.width - 2);
+        let text = format!("{} {text}", glyphs::SINK);
         pen.draw_text(inside.x, inside.y + 2, inside.width, &text, theme.fg(ColorRole::Dim));
     } else if let Some(history) = history {
         let style = theme.fg(if is_slow { ColorRole::Lag } else { ColorRole::SyncLow });
