@@ -475,6 +475,9 @@ pub struct ReplicaStateReport {
     /// As the leader: since when the high watermark has not moved although there are records above
     /// it.
     pub stalled_since: Option<Instant>,
+    /// As the leader: the followers that lack records, each with the time when it last had all.
+    /// Those that never had them in this leader epoch are left out.
+    pub last_caught_up: Vec<(BrokerId, Instant)>,
 }
 
 /// The content of a replica's log that shows how two logs differ, without any record. Its size is

@@ -33,6 +33,8 @@ pub(crate) const STARTING: &str = "◌";
 pub(crate) const HALTED: &str = "‖";
 /// Fenced by the controller.
 pub(crate) const FENCED: &str = "⊘";
+/// A partition whose leader refuses writes.
+pub(crate) const REFUSES: &str = "⊘";
 /// Slow disk or link.
 pub(crate) const SLOW: &str = "≈";
 /// Loses messages.

@@ -89,6 +89,8 @@ pub struct ScreenLayout {
     pub ledger: Option<u16>,
     /// The area of the screen.
     pub body: Rect,
+    /// The rows that the body has given up for notices.
+    pub lent_rows: u16,
     pub timeline: Rect,
     /// The rows of the notices; none without any.
     pub message: Rect,
@@ -111,6 +113,7 @@ impl ScreenLayout {
             headline: area.y,
             ledger: None,
             body: area,
+            lent_rows: 0,
             timeline: no_rows,
             message: no_rows,
             hints: area.bottom(),
@@ -155,6 +158,7 @@ impl ScreenLayout {
                 width: area.width,
                 height: timeline.y.saturating_sub(body_y),
             },
+            lent_rows: 0,
             timeline,
             message: Rect { y: hints, height: 0, ..area },
             hints,
@@ -186,6 +190,7 @@ impl ScreenLayout {
         let from_body = rows - from_timeline;
         ScreenLayout {
             body: Rect { height: self.body.height.saturating_sub(from_body), ..self.body },
+            lent_rows: self.lent_rows + from_body.min(self.body.height),
             timeline: Rect {
                 y: self.timeline.y - from_body,
                 height: self.timeline.height - from_timeline,
@@ -205,6 +210,7 @@ impl ScreenLayout {
     pub(crate) fn with_message_row_from_body(self) -> ScreenLayout {
         ScreenLayout {
             body: Rect { height: self.body.height - 1, ..self.body },
+            lent_rows: self.lent_rows + 1,
             timeline: Rect { y: self.timeline.y - 1, ..self.timeline },
             message: Rect { y: self.message.y - 1, height: self.message.height + 1, ..self.area },
             ..self

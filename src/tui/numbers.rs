@@ -68,6 +68,15 @@ pub(crate) fn format_whole_seconds(ms: u64) -> String {
     if ms < 60_000 { format!("{} s", ms / 1_000) } else { format_duration(ms) }
 }
 
+/// The lag of a replica in time, in its largest unit: `12 s`, `≥ 3 m`. It is `None` in the first
+/// second, in which a bound would say nothing.
+pub(crate) fn format_lag_time(lag_ms: Measured) -> Option<String> {
+    let units = [(DAY_MS, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")];
+    let value_ms = lag_ms.value()?;
+    let (unit_ms, unit) = units.into_iter().find(|(unit_ms, _)| value_ms >= *unit_ms)?;
+    Some(lag_ms.format(|ms| format!("{} {unit}", ms / unit_ms)))
+}
+
 /// A span with days: `7 d`, `1 h 30 m`, `250 ms`.
 pub(crate) fn format_duration_with_days(ms: u64) -> String {
     if ms >= DAY_MS && ms.is_multiple_of(DAY_MS) {

@@ -763,6 +763,8 @@ impl AttachedObserverState {
                     role: without_progress(replica.role),
                     log_end: None,
                     behind: 0,
+                    // A replica that had caught up since would be in the ISR.
+                    last_caught_up: if replica.in_isr { None } else { replica.last_caught_up },
                     to_truncate: 0,
                     ..*replica
                 };
@@ -786,6 +788,7 @@ impl AttachedObserverState {
                 replica.role = without_progress(replica.role);
                 replica.log_end = None;
                 replica.behind = 0;
+                replica.last_caught_up.take_if(|_| replica.in_isr);
                 replica.diverges_at = None;
             }
         }

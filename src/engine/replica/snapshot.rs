@@ -134,6 +134,11 @@ impl ReplicaManager {
         };
 
         let leader = replica.as_leader();
+        let followers = leader.into_iter().flat_map(|leader| &leader.followers);
+        let last_caught_up = followers
+            .filter(|(_, progress)| progress.offset < Some(replica.log.end_offset()))
+            .filter_map(|(broker, progress)| Some((*broker, progress.caught_up_at?)));
+
         Some(ReplicaStateReport {
             partition: id,
             log: replica.log.id(),
@@ -151,6 +156,7 @@ impl ReplicaManager {
             isr: leader.map(|leader| leader.isr.clone()).unwrap_or_default(),
             maximal_isr: leader.map(|leader| leader.maximal_isr()).unwrap_or_default(),
             stalled_since: leader.and_then(|leader| leader.stalled_since),
+            last_caught_up: last_caught_up.collect(),
         })
     }
 

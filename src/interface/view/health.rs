@@ -16,7 +16,7 @@ pub struct HealthSummary {
     pub last_outage: Option<OutageSummary>,
     /// That broker is back and leads nothing, and a preferred election would change that.
     pub awaits_preferred_election: bool,
-    /// The steps of the last broker that failed, however long ago.
+    /// The steps of the last broker that failed, until a minute after its repair or the next fault.
     pub failover: Option<FailoverSteps>,
     /// The brokers that do not answer an attached console, although their cluster lists them.
     pub silent_brokers: Vec<SilentBroker>,

@@ -47,10 +47,12 @@ mod partition_detail;
 mod partition_name;
 mod pipelines;
 mod quorum;
+mod racks;
 mod rate;
 pub mod record_access;
 pub mod record_pairs;
 mod recorded;
+mod replica_lag;
 mod rules;
 mod scene;
 mod sql;
@@ -126,9 +128,11 @@ pub use quorum::{
     QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry,
     VoterAnswer,
 };
+pub use racks::{DownRack, RackMember, format_racks_down};
 pub use rate::Rate;
 pub use recorded::RecordedTimeRange;
 pub use recorded::write_recording_file;
+pub use replica_lag::{BrokerReplicaLag, LastCaughtUp};
 pub use rules::{InvariantVerdict, ObservedInvariantViolation, RULE_NAMES};
 pub use scene::{
     RecordTraffic, RecordTrafficKind, SCENE_DIFFERING_VALUES_MAX, SCENE_PARTITIONS_MAX,
@@ -221,6 +225,8 @@ pub struct ViewRequest {
     pub scene: Option<PartitionName>,
     /// Include the details of a link, by its sender and receiver, and the traffic of all links.
     pub link: Option<(BrokerId, BrokerId)>,
+    /// Include the lag of this broker's replicas.
+    pub replica_lag: Option<BrokerId>,
     /// The zone in which times are shown.
     pub time_zone: LocalTimeZone,
 }
@@ -256,6 +262,7 @@ impl Default for ViewRequest {
             partition_detail: None,
             scene: None,
             link: None,
+            replica_lag: None,
             time_zone: LocalTimeZone::UTC,
         }
     }
@@ -348,6 +355,8 @@ pub struct ClusterView {
     pub link: Option<Box<NetworkLinkView>>,
     /// The traffic of all links, if one was requested.
     pub link_traffic: LinkTrafficTable,
+    /// The lag requested in [`ViewRequest::replica_lag`]; `None` if no replica is known to lag.
+    pub replica_lag: Option<BrokerReplicaLag>,
 }
 
 /// What a host is and what it can do. The console does not offer anything else.
@@ -485,7 +494,13 @@ pub struct VisiblePartitionRows {
     pub rows: Vec<PartitionRow>,
     /// The index of the selected partition, if it matches the filter.
     pub selected_index: Option<usize>,
+    /// The topics of users by name, whatever the filter, each with its number of partitions. Of
+    /// more than [`LISTED_TOPICS_MAX`], it has that many at even distances.
+    pub topics: Vec<(Arc<str>, u32)>,
 }
+
+/// The most topics in [`VisiblePartitionRows::topics`].
+pub const LISTED_TOPICS_MAX: usize = 200;
 
 /// How severe a partition's problem is; the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
@@ -543,6 +558,17 @@ pub struct PartitionRow {
     pub stalled_since_ms: Option<u64>,
     /// Why it stalls or has no leader, in a few words: `waits for 5`.
     pub reason: String,
+    /// Why its leader refuses writes. For a topic, why one of its partitions does.
+    pub refusal: Option<WriteRefusal>,
+}
+
+/// Why a leader answers writes with an error.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WriteRefusal {
+    /// The ISR is smaller than `min.insync.replicas`, which concerns only writes with `acks=all`.
+    NotEnoughReplicas,
+    /// Its disk has no space for records.
+    DiskFull,
 }
 
 impl PartitionRow {
@@ -576,6 +602,8 @@ pub struct ReplicaView {
     pub log_end: Option<i64>,
     /// Records of the leader it does not have. It means nothing without `log_end`.
     pub behind: u64,
+    /// `None` at the leader's log end, and while it only waits for its next fetch.
+    pub last_caught_up: Option<LastCaughtUp>,
     /// Records at its end that will be truncated, because they diverge from the leader's log.
     pub to_truncate: u64,
     /// Whether it is in the ISR.

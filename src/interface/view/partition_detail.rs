@@ -6,7 +6,7 @@
 //!
 //! Not here: the display, and records.
 
-use super::{BrokerId, InSyncCount, PartitionName, Rate, ReplicaSyncStatus};
+use super::{BrokerId, InSyncCount, LastCaughtUp, PartitionName, Rate, ReplicaSyncStatus};
 use kafkarium_base::log_summary::{BatchSummary, ProducerStateDetail};
 use std::sync::Arc;
 
@@ -129,6 +129,8 @@ pub struct ReplicaLogView {
     pub in_isr: bool,
     /// Records of the leader it does not have.
     pub behind: u64,
+    /// `None` at the leader's log end, and while it only waits for its next fetch.
+    pub last_caught_up: Option<LastCaughtUp>,
     /// The offset at which its log diverges from the leader's: its records from here on will be
     /// truncated.
     pub diverges_at: Option<i64>,
@@ -249,6 +251,7 @@ mod tests {
             committed_end: 11,
             in_isr: true,
             behind: 0,
+            last_caught_up: None,
             diverges_at: None,
             batches: Some(Arc::from(batches)),
             batches_from: 0,

@@ -2,8 +2,7 @@
 //! partitions.
 
 use super::{BrokerId, ClusterView, PartitionHealthCounts, PartitionSeverity};
-use crate::InSyncCount;
-use crate::PartitionName;
+use crate::{InSyncCount, LastCaughtUp, PartitionName, WriteRefusal};
 use kafkarium_base::format::format_counted_noun;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -26,6 +25,10 @@ pub struct BrokerReplicaCounts {
     pub out_of_sync: u32,
     /// The largest lag of a replica that is out of sync or stalls its partition, in records.
     pub lag_max: u64,
+    /// The earliest time of a replica that has one.
+    pub last_caught_up: Option<LastCaughtUp>,
+    /// Why the broker refuses writes to one of the partitions that it leads.
+    pub refusal: Option<WriteRefusal>,
 }
 
 /// The share of Kafka's internal topics in the counts of a cluster.

@@ -13,6 +13,7 @@ mod diagnosis;
 mod losses;
 mod nodes;
 mod partitions;
+mod racks;
 pub mod sentence;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -85,14 +86,15 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
     headline
 }
 
-/// The level and the summary of every problem, the worst first; none if the headline has them all.
+/// The level and the summary of every problem, the worst first; none if the headline has them all
+/// and no rack is down.
 pub(crate) fn list_problems(view: &ClusterView) -> Vec<(FindingLevel, String)> {
-    if cluster_headline(view).more_count == 0 {
+    if cluster_headline(view).more_count == 0 && view.down_racks().is_empty() {
         return Vec::new();
     }
     problems(&without_internal_partitions(assess(view)))
         .iter()
-        .map(|group| (group.first().level(), group.summary()))
+        .map(|group| (group.first().level(), racks::summary_with_racks(view, group)))
         .collect()
 }
 
@@ -119,7 +121,8 @@ fn select_headline(view: &ClusterView, findings: &[Finding]) -> StatusHeadline {
         Some(Subject::Finding(finding)) => {
             let group =
                 problems.iter().find(|group| group.contains(finding)).unwrap_or(&problems[0]);
-            let headline = finding_headline(ShownFinding { view, finding, group, all: findings });
+            let shown = ShownFinding { view, finding, group, all: findings };
+            let headline = racks::with_down_racks(finding_headline(shown), shown);
             StatusHeadline { more_count: problems.len() - 1, ..headline }
         }
         None => calm_headline(view, findings),

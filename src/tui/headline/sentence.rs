@@ -33,7 +33,7 @@ pub enum HeadlineSeverity {
 }
 
 /// The most columns of the three versions of a headline.
-const VARIANT_COLUMNS: [u16; 3] = [55, 95, 135];
+pub(super) const VARIANT_COLUMNS: [u16; 3] = [55, 95, 135];
 
 /// A part of a sentence.
 pub type HeadlineSpan = (HeadlineTextTone, String);

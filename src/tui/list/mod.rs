@@ -20,7 +20,7 @@ pub(crate) mod state;
 mod view;
 
 pub(crate) use column::{Cell, Column, GAP, NAME_CELLS_MIN};
-pub(crate) use names::{FittedNames, NameWidths, shorten_names};
+pub(crate) use names::{FittedNames, NameWidths, prefix_to_fold, shorten_names};
 pub use spec::DrawnList;
 pub(crate) use spec::ListSpec;
 pub use state::{HostSortKey, ListCursor, ListOrder, ListState, SelectionMove};

@@ -5,6 +5,7 @@
 
 use crate::pen::{grapheme_width, graphemes, longest_fitting, truncate_end, width};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The characters that end a word of a name.
@@ -64,14 +65,16 @@ impl<'a> FittedNames<'a> {
         widest: u16,
         cells: u16,
     ) -> FittedNames<'a> {
-        let prefix = prefix_to_fold(names, widest, cells);
+        FittedNames::with_prefix(prefix_to_fold(names, widest, cells), &names[visible], cells)
+    }
+
+    /// Fits all `names` into `cells` cells, with a prefix from [`prefix_to_fold`].
+    pub(crate) fn with_prefix(prefix: &'a str, names: &[&'a str], cells: u16) -> FittedNames<'a> {
         let fold = |name: &&'a str| match name.strip_prefix(prefix) {
             Some(rest) if !prefix.is_empty() && !rest.is_empty() => Cow::Owned(format!("…{rest}")),
             _ => Cow::Borrowed(*name),
         };
-        let folded = names[visible].iter().map(fold).collect();
-
-        FittedNames { prefix, texts: shorten_names(folded, cells) }
+        FittedNames { prefix, texts: shorten_names(names.iter().map(fold).collect(), cells) }
     }
 
     /// The heading of the column, with the folded prefix if there is one.
@@ -91,7 +94,7 @@ impl<'a> FittedNames<'a> {
 
 /// The prefix that leaves the fewest characters to be cut, and of equal ones the shortest. It ends
 /// a word, most names have it, and the heading has room for it.
-fn prefix_to_fold<'a>(names: &[&'a str], widest: u16, cells: u16) -> &'a str {
+pub(crate) fn prefix_to_fold<'a>(names: &[&'a str], widest: u16, cells: u16) -> &'a str {
     if widest <= cells || names.len() < 2 {
         return "";
     }
@@ -128,10 +131,22 @@ pub(crate) fn shorten_names(names: Vec<Cow<'_, str>>, cells: u16) -> Vec<Cow<'_,
     }
 
     let characters: Vec<Vec<&str>> = names.iter().map(|name| graphemes(name).collect()).collect();
-    let mut texts = names.clone();
-    for (text, own) in texts.iter_mut().zip(&characters).filter(|(text, _)| width(text) > cells) {
-        *text = keep_characters(own, characters_by_importance(own, &characters), cells).into();
+    let shorten = |distinction| {
+        let mut texts = names.clone();
+        for (text, own) in texts.iter_mut().zip(&characters).filter(|(text, _)| width(text) > cells)
+        {
+            let order = characters_by_importance(own, &characters, distinction);
+            *text = keep_characters(own, order, cells).into();
+        }
+        texts
+    };
+
+    // Whole words are easier to read than single characters, but may not be enough.
+    let texts = shorten(Distinction::Words);
+    if BTreeSet::from_iter(&texts).len() == BTreeSet::from_iter(&names).len() {
+        return texts;
     }
+    let mut texts = shorten(Distinction::Characters);
 
     // In a very narrow column even the distinguishing characters do not fit.
     for index in 0..texts.len() {
@@ -150,8 +165,21 @@ pub(crate) fn shorten_names(names: Vec<Cow<'_, str>>, cells: u16) -> Vec<Cow<'_,
     texts
 }
 
+/// What a shortened name keeps first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Distinction {
+    /// The word in which it differs from the most similar name, and then those of the others.
+    Words,
+    /// The first character in which it differs from each other name, and then those words.
+    Characters,
+}
+
 /// The indexes of a name's graphemes, the most important first. An index can occur several times.
-fn characters_by_importance(name: &[&str], all: &[Vec<&str>]) -> impl Iterator<Item = usize> {
+fn characters_by_importance(
+    name: &[&str],
+    all: &[Vec<&str>],
+    distinction: Distinction,
+) -> impl Iterator<Item = usize> {
     let last = name.len() - 1;
     let word_at = |index: usize| {
         let start = name[..index]
@@ -174,7 +202,8 @@ fn characters_by_importance(name: &[&str], all: &[Vec<&str>]) -> impl Iterator<I
     // The first character stays, because a leading `…` means the folded prefix.
     let first = usize::from(name[0] == "…").min(last);
     let words = differences.clone().into_iter().chain([last, first]).flat_map(word_at);
-    (0..=first).chain(differences).chain(words).chain((0..=last).rev())
+    let characters = if distinction == Distinction::Characters { differences } else { Vec::new() };
+    (0..=first).chain(characters).chain(words).chain((0..=last).rev())
 }
 
 /// As many characters as fit, in this order of importance, with `…` for each gap.
@@ -218,7 +247,6 @@ fn keep_characters(name: &[&str], order: impl Iterator<Item = usize>, cells: u16
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
 
     fn fit<'a>(names: &[&'a str], cells: u16) -> FittedNames<'a> {
         let widest = names.iter().map(|name| width(name)).max().unwrap_or(0);

@@ -122,7 +122,11 @@ pub(crate) fn suspend_hint(model: &Model) -> &'static str {
 
 /// Selects the next broker, and requests the effect of killing it.
 pub(crate) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cmd> {
-    let brokers: Vec<&BrokerCard> = model.view.nodes().collect();
+    let mut brokers: Vec<&BrokerCard> = model.view.nodes().collect();
+    if model.screen == Screen::Cluster {
+        brokers[..model.view.brokers.len()].sort_by_key(|card| cluster::column_order(card));
+    }
+
     let now = model.cluster.broker.and_then(|id| brokers.iter().position(|card| card.id == id));
     let last = brokers.len().saturating_sub(1);
     let next = match (now, to_next) {

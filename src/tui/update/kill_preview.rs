@@ -30,9 +30,14 @@ pub struct KillPreview {
     pub(super) pressed_at_ms: Option<u64>,
 }
 
+/// Whether this console has the row at all.
+pub(crate) fn is_offered(model: &Model) -> bool {
+    let host = &model.view.host;
+    host.can.faults && host.attached.is_none() && !model.is_in_page && model.screen != Screen::Learn
+}
+
 /// Whether the row is shown.
 pub(crate) fn is_shown(model: &Model) -> bool {
-    let host = &model.view.host;
     let is_present = model.past.is_none() && model.overlays.is_empty();
     let has_key = || model.screen_spec().keys.0.iter().any(|row| row.commands.contains(&"kill"));
     // A low terminal has only one row for this and the timeline.
@@ -40,13 +45,7 @@ pub(crate) fn is_shown(model: &Model) -> bool {
         model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
     let has_room = !is_timeline_focused || model.area.height >= WITH_TIMELINE_FROM_ROWS;
 
-    host.can.faults
-        && has_room
-        && host.attached.is_none()
-        && is_present
-        && !model.is_in_page
-        && model.screen != Screen::Learn
-        && has_key()
+    is_offered(model) && has_room && is_present && has_key()
 }
 
 /// The key and the line that kill a broker, or bring a dead one back.

@@ -16,7 +16,7 @@ use crate::numbers::{
     UNKNOWN, format_bytes, format_bytes_narrow, format_cluster_time, format_count, format_duration,
     format_lag,
 };
-use crate::pen::{Pen, StyledText, longest_fitting, styled, styled_width, truncate_middle, width};
+use crate::pen::{Pen, StyledText, longest_fitting, styled, styled_width, width};
 use crate::regions::Target;
 use crate::theme::{ColorRole, Theme};
 use kafkarium_view::{
@@ -25,8 +25,6 @@ use kafkarium_view::{
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 
-/// A rack's name has at least this many letters, or none.
-const RACK_CELLS_MIN: u16 = 3;
 /// A narrower status is only a symbol.
 const STATUS_CELLS_MIN: u16 = 8;
 /// From this width on, the rate in a status has a blank before its unit.
@@ -73,14 +71,10 @@ pub(crate) fn draw(
 
     let inside = pen.draw_border(area, border, silent, &title, details);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    let after = if silent {
-        draw_unresponsive(pen, inside, view, card, hint)
+    if silent {
+        draw_unresponsive(pen, inside, view, card, hint);
     } else {
-        draw_running(pen, inside, view, card)
-    };
-    if let Some(rack) = &card.rack {
-        let shown = truncate_rack(rack, inside.right().saturating_sub(after + 2));
-        pen.draw_text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
+        draw_running(pen, inside, view, card);
     }
 
     // At full speed it would flicker.
@@ -107,18 +101,8 @@ pub(crate) fn draw(
     }
 }
 
-/// A rack's name in this many cells.
-fn truncate_rack(rack: &str, cells: u16) -> String {
-    let named = format!("rack {rack}");
-    match cells {
-        cells if width(&named) <= cells => named,
-        RACK_CELLS_MIN.. => truncate_middle(rack, cells).into_owned(),
-        _ => String::new(),
-    }
-}
-
-/// Draws the card of a running broker; returns the end of its first row.
-fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
+/// Draws the card of a running broker.
+fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) {
     let (leaders, replicas) = user_partition_counts(view, card);
     let theme = pen.theme;
     let x = inside.x;
@@ -133,9 +117,8 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
         styled(", follows ", dim),
         number(replicas.saturating_sub(leaders)),
     ];
-    let rack_cells = card.rack.as_ref().map_or(0, |_| RACK_CELLS_MIN + 2);
-    let has_room = styled_width(&roles) + rack_cells <= inside.width;
-    let after = pen.draw_styled(x, y, inside.width, if has_room { &roles } else { &roles[..2] });
+    let has_room = styled_width(&roles) <= inside.width;
+    pen.draw_styled(x, y, inside.width, if has_room { &roles } else { &roles[..2] });
     y += 1;
 
     let wide = inside.width >= 26;
@@ -171,7 +154,6 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
     }
 
     draw_disk_or_fault(pen, Rect { y, height: 1, ..inside }, view, card);
-    after
 }
 
 /// The last row: the faults, or else the disk usage.
@@ -209,14 +191,14 @@ fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &B
 }
 
 /// Draws the card of a broker that does not respond: its state, the cause, its fencing, and the key
-/// that brings it back. Returns the end of its first row.
+/// that brings it back.
 fn draw_unresponsive(
     pen: &mut Pen<'_>,
     inside: Rect,
     view: &ClusterView,
     card: &BrokerCard,
     hint: RecoveryHint,
-) -> u16 {
+) {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
     let is_attached = view.host.attached.is_some();
@@ -228,7 +210,7 @@ fn draw_unresponsive(
     let chip = format!(" {} ", mark.label.to_uppercase());
     let was_never_up = was_never_up(view, card);
     let since = if was_never_up { String::new() } else { format!(" {ago}") };
-    let first = pen.draw_styled(
+    pen.draw_styled(
         x,
         y,
         cells,
@@ -267,7 +249,6 @@ fn draw_unresponsive(
     y += 1;
 
     draw_recovery_hint(pen, Rect { y, ..inside }, view, card, hint);
-    first
 }
 
 /// How long a broker has been in its state. An attached console notices a change late, so its time
@@ -370,13 +351,13 @@ pub(crate) fn draw_title(
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
     let name = styled_name(theme, card, row.width.saturating_sub(3), row.width, is_selected);
-    let mut x = pen.draw_styled(row.x - u16::from(is_selected), row.y, row.width + 2, &[name])
+    let x = pen.draw_styled(row.x - u16::from(is_selected), row.y, row.width + 2, &[name])
         + 1
         + u16::from(!is_selected);
 
     let mut append = |labels: &[&str], role| {
         let cells = row.right().saturating_sub(x);
-        x = pen.draw_text(x, row.y, cells, longest_fitting(labels, cells), theme.fg(role)) + 1;
+        pen.draw_text(x, row.y, cells, longest_fitting(labels, cells), theme.fg(role));
     };
     if card.state != BrokerState::Running {
         if was_never_up(view, card) {
@@ -386,13 +367,7 @@ pub(crate) fn draw_title(
             append(&[&with_time, mark.label, ""], mark.role);
         }
     } else if card.quorum == QuorumRoleView::Controller {
-        match card.rack {
-            Some(_) => append(&[glyphs::CONTROLLER], ColorRole::Lead),
-            None => append(&["controller", glyphs::CONTROLLER], ColorRole::Lead),
-        }
-    }
-    if let Some(rack) = &card.rack {
-        append(&[&format!("rack {rack}"), rack, ""], ColorRole::Dim);
+        append(&["controller", glyphs::CONTROLLER], ColorRole::Lead);
     }
 }
 

@@ -11,7 +11,7 @@ use super::mark;
 use crate::numbers::{format_duration, format_event_time, format_round_duration};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_at_word_boundary, width};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
-use kafkarium_view::{ClusterView, TimelineEvent, TimelineEventKind};
+use kafkarium_view::{ClusterView, DownRack, TimelineEvent, TimelineEventKind, format_racks_down};
 use ratatui::layout::Rect;
 use std::cmp::Reverse;
 
@@ -66,6 +66,32 @@ impl<'a> EventLine<'a> {
             && is_simultaneous
     }
 
+    /// The text of each event. Those of brokers are listed by id, after the racks that are down.
+    fn texts(&self, view: &ClusterView) -> Vec<String> {
+        let mut events = self.events.clone();
+        if events.iter().all(|event| is_of_process(event.kind)) {
+            events.sort_by_key(|event| event.broker);
+        }
+
+        let mut racks = Vec::new();
+        let mut texts = Vec::new();
+        for event in events {
+            match DownRack::split_event_text(&event.text) {
+                Some((rack, of_broker)) => {
+                    racks.push(rack);
+                    texts.push(of_broker.to_owned());
+                }
+                None => texts.push(describe(view, event)),
+            }
+        }
+
+        if !racks.is_empty() {
+            racks.sort_unstable();
+            texts[0] = format!("{}: {}", format_racks_down(&racks), texts[0]);
+        }
+        texts
+    }
+
     /// The time, the texts that fit into `cells`, and how the events have ended. A selected line
     /// also has its distance from the shown time.
     pub(crate) fn pieces(
@@ -103,7 +129,7 @@ impl<'a> EventLine<'a> {
             };
         }
 
-        let texts: Vec<String> = self.events.iter().map(|event| describe(view, event)).collect();
+        let texts = self.texts(view);
         let available =
             cells.saturating_sub(styled_width(std::slice::from_ref(&time)) + width(&notes));
         let role = match mark::event_indicator(event.kind).role {
@@ -118,6 +144,12 @@ impl<'a> EventLine<'a> {
         }
         vec![time, styled(text, theme.fg(role)), styled(notes, dim)]
     }
+}
+
+/// Whether events of a kind are about the start or the end of a broker's process.
+fn is_of_process(kind: TimelineEventKind) -> bool {
+    use TimelineEventKind::{BrokerDied, BrokerStarting, BrokerStopped, BrokerUp};
+    matches!(kind, BrokerStarting | BrokerUp | BrokerStopped | BrokerDied)
 }
 
 /// The text of an event. Those that name a node only by its id get the missing words.
@@ -426,6 +458,24 @@ mod tests {
         let ended = "t-0 has no leader (ended after 873 ms)";
         assert_eq!(texts(&view, 80, 2, None), [ended, "kill −9 broker 2; kill −9 broker 3"]);
         assert_eq!(texts(&view, 42, 1, None), ["kill −9 broker 2; and 1 more"]);
+    }
+
+    #[test]
+    fn a_line_lists_its_brokers_by_id_after_their_rack() {
+        use TimelineEventKind::BrokerUp;
+        let mut view = view_with(&[
+            (1_000, BrokerDied, "kill −9 broker 1", None),
+            (1_000, BrokerDied, "rack a is down: kill −9 broker 4", None),
+            (2_000, BrokerUp, "4 is up", None),
+            (2_001, BrokerUp, "1 is up", None),
+        ]);
+        for (event, id) in view.timeline.events.iter_mut().zip([1, 4, 4, 1]) {
+            event.broker = Some(kafkarium_view::BrokerId(id));
+        }
+
+        let expected =
+            ["rack a is down: kill −9 broker 1; and 1 more", "broker 1 is up; broker 4 is up"];
+        assert_eq!(texts(&view, 58, 2, None), expected);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The row that follows a failed broker step by step, and stays after its repair.
+//! The row that follows a failed broker step by step, and stays a minute after its repair.
 //!
 //! ```text
 //! Broker 2:  ✓ killed  ✓ fenced after 0.6 s  ✓ 5 new leaders  ○ started  ○ in sync

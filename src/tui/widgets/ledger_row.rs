@@ -47,12 +47,10 @@ pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, view: &ClusterView) {
         (Some(ledger), _) => {
             // On a narrow terminal there are fewer words, but always the losses.
             let available = cells.saturating_sub(styled_width(&pieces));
-            let counts = |length| ledger_pieces(theme, view, ledger, length);
-            let mut longer_forms = [LedgerLength::Full, LedgerLength::Long, LedgerLength::Short]
-                .into_iter()
-                .map(counts);
+            let counts = |(length, words)| ledger_pieces(theme, view, ledger, length, words);
+            let mut longer_forms = FORMS.into_iter().map(counts);
             let fitting = longer_forms.find(|form| styled_width(form) <= available);
-            pieces.extend(fitting.unwrap_or_else(|| counts(LedgerLength::Shortest)));
+            pieces.extend(fitting.unwrap_or_else(|| counts(SHORTEST_FORM)));
         }
         (None, Some(lost)) => {
             pieces.push(styled(
@@ -78,21 +76,34 @@ enum LedgerLength {
     Full,
 }
 
+/// The forms of the row, the longest first, each with the words that follow its first count.
+const FORMS: [(LedgerLength, &str); 5] = [
+    (LedgerLength::Full, "acknowledged to built-in producers"),
+    (LedgerLength::Long, "acknowledged to built-in producers"),
+    (LedgerLength::Short, "acknowledged to built-in producers"),
+    (LedgerLength::Short, "acked to built-in producers"),
+    (LedgerLength::Short, "acked (built-in)"),
+];
+const SHORTEST_FORM: (LedgerLength, &str) = (LedgerLength::Shortest, "acked (built-in)");
+
 /// The counts of the ledger with their words.
 fn ledger_pieces(
     theme: &Theme,
     view: &ClusterView,
     ledger: LedgerView,
     length: LedgerLength,
+    acknowledged: &str,
 ) -> Vec<StyledText<'static>> {
     let dim = theme.fg(ColorRole::Dim);
     let strong = theme.bold(ColorRole::Text);
-    let acknowledged = match length {
-        LedgerLength::Full if ledger.acked != 1 => " records acknowledged to loads",
-        LedgerLength::Shortest => " acked to loads",
-        _ => " acknowledged to loads",
+    let noun = match length {
+        LedgerLength::Full if ledger.acked != 1 => " records",
+        _ => "",
     };
-    let mut pieces = vec![styled(format_count(ledger.acked), strong), styled(acknowledged, dim)];
+    let mut pieces = vec![
+        styled(format_count(ledger.acked), strong),
+        styled(format!("{noun} {acknowledged}"), dim),
+    ];
 
     // The ledger counts what its own reader has seen, and a fault can hold that reader up.
     let is_reader_behind =

@@ -245,12 +245,12 @@ fn the_topics_of_one_request_are_one_event() {
 #[test]
 fn the_ledger_names_the_loads_and_calls_no_deleted_record_readable() {
     let mut console = busy_console();
-    assert_shows(&console.text(), &["acknowledged to loads", " readable", "0 lost"]);
+    assert_shows(&console.text(), &["to built-in producers", " readable", "0 lost"]);
 
     console.execute("config alter topic jobs --set retention.ms=2000 --set segment.ms=1000");
     console.advance(10_000);
     let screen = console.text();
-    assert!(screen.contains("acknowledged to loads") && !screen.contains("readable"), "{screen}");
+    assert!(screen.contains("to built-in producers") && !screen.contains("readable"), "{screen}");
     assert!(console.model.view.ledger.is_some_and(|ledger| ledger.readable > 1_500));
 }
 

@@ -8,6 +8,7 @@ mod calm;
 mod charts;
 mod clients;
 mod columns;
+mod company;
 mod controllers;
 mod course;
 mod dashboard;

@@ -8,9 +8,10 @@ use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::events::format_host_notice;
 use kafkarium_live::{BrokerOrHostEvent, LiveBackend, LiveCluster};
 use kafkarium_tui::headline::cluster_headline;
-use kafkarium_view::{ConsoleBackend, ViewRequest};
+use kafkarium_view::{ConsoleBackend, PartitionRowOrder, ViewRequest, WriteRefusal};
 use rdkafka::ClientConfig;
 use rdkafka::producer::{BaseRecord, Producer, ThreadedProducer};
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 const MB: u64 = 1_000_000;
@@ -63,6 +64,18 @@ fn a_full_disk_refuses_records_until_a_topic_is_deleted() {
         cluster_headline(&console.view(&ViewRequest::default())).chip == "DISK FULL"
     };
     eventually("the headline", || is_named(&mut console).then_some(()));
+    for sort in [PartitionRowOrder::Topic, PartitionRowOrder::Name] {
+        let opened = Some(BTreeSet::new());
+        let request = ViewRequest { sort, opened, ..ViewRequest::default() };
+        eventually("the mark of a row", || {
+            let view = console.view(&request);
+            view.rows
+                .rows
+                .iter()
+                .any(|row| row.refusal == Some(WriteRefusal::DiskFull))
+                .then_some(())
+        });
+    }
     eventually("the notice", || {
         notices(&cluster).contains("the disk is full: broker ").then_some(())
     });

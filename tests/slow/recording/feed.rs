@@ -120,6 +120,7 @@ impl SnapshotFeed {
                 isr: state.isr.clone(),
                 maximal_isr: state.isr.clone(),
                 stalled_since: None,
+                last_caught_up: Vec::new(),
             });
         }
         BrokerSnapshot {

@@ -41,7 +41,7 @@ pub fn wait_until_healthy(terminal: &mut PtyTerminal) {
     terminal.wait_until("a healthy cluster with its orders", |terminal| {
         let text = terminal.text();
         text.contains("HEALTHY")
-            && text.contains("acknowledged to loads")
+            && text.contains("built-in")
             && leader_of(terminal, "orders-0").is_some()
     });
 }

@@ -805,6 +805,7 @@ impl PolledClusterState {
             isr: state.isr.clone(),
             maximal_isr: state.isr.clone(),
             stalled_since: stalled.map(Instant::from_millis),
+            last_caught_up: Vec::new(),
         })
     }
 

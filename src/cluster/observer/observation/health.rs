@@ -41,6 +41,9 @@ use std::sync::Arc;
 /// How long a loss that is over still counts as recent, in milliseconds.
 const RECENT_MS: u64 = 30_000;
 
+/// How long the steps of a failover stay after the broker is in sync again, in milliseconds.
+const REPAIR_SHOWN_MS: u64 = 60_000;
+
 /// The most groups with one kind of problem that are reported.
 const REPORTED_GROUPS_MAX: usize = 20;
 
@@ -262,16 +265,45 @@ impl<'a> HealthReader<'a> {
     }
 
     /// The steps of the broker that failed last, or of an earlier one that is not repaired yet.
+    /// Those of a repair end after [`REPAIR_SHOWN_MS`], or with the next fault.
     fn failover_steps(&self) -> Option<FailoverSteps> {
         let brokers = self
             .brokers
             .iter()
             .filter(|broker| !broker.is_controller_only && !broker.is_unreachable());
-        let failed = brokers
-            .filter_map(|broker| Some((broker.failover_steps()?, broker.outage.as_ref()?.at_ms)));
-        failed
-            .max_by_key(|(steps, at_ms)| (steps.in_sync_after_ms.is_none(), *at_ms))
-            .map(|(steps, _)| steps)
+        let failed = brokers.filter_map(|broker| {
+            Some((broker.failover_steps()?, broker.repaired_at_ms(), broker.outage.as_ref()?.at_ms))
+        });
+        let (steps, repaired_ms, _) = failed
+            .max_by_key(|(_, repaired_ms, at_ms)| (repaired_ms.is_none(), *repaired_ms, *at_ms))?;
+
+        let is_over = repaired_ms.is_some_and(|at_ms| {
+            self.time.at_ms >= at_ms + REPAIR_SHOWN_MS || self.has_fault_since(at_ms)
+        });
+        (!is_over).then_some(steps)
+    }
+
+    /// Whether a fault has begun at or after a time.
+    fn has_fault_since(&self, at_ms: u64) -> bool {
+        use TimelineEventKind as Kind;
+        let kinds = [
+            Kind::BrokerDied,
+            Kind::BrokerStopped,
+            Kind::Suspended,
+            Kind::LinkCut,
+            Kind::LinkSlow,
+            Kind::LinkLossy,
+            Kind::DiskSlow,
+            Kind::DiskFault,
+            Kind::Clock,
+            Kind::Access,
+        ];
+        // A pause and a refused login have these kinds too, but no duration.
+        let mut events = kinds.into_iter().flat_map(|kind| self.events.of_kind_since(kind, at_ms));
+        events.any(|event| {
+            event.at_ms <= self.time.at_ms
+                && (event.until_ms.is_some() || event.is_ongoing_at(at_ms))
+        })
     }
 
     /// The progress of a broker that is back from an outage; `None` if it has nothing to fetch, or

@@ -7,6 +7,7 @@ use super::explain::Explainer;
 use super::health::HealthReader;
 use super::links::{link_traffic, link_view};
 use super::partitions::detail_view::PartitionDetailReader;
+use super::partitions::refusals::mark_full_disks;
 use super::report::ReportReader;
 use super::{Observer, topics};
 use crate::accounts::AccountReader;
@@ -33,7 +34,8 @@ impl Observer {
         self.planner.set_request(request.clone());
 
         // These two lists keep their order between views. Everything below them only reads.
-        let rows = self.partitions.rows(request, self.brokers.liveness());
+        let mut rows = self.partitions.rows(request, self.brokers.liveness());
+        mark_full_disks(&mut rows.rows, &self.brokers.with_full_disk());
         if let Some(request) = &request.topics {
             self.refresh_topic_order(request.sort);
         }
@@ -115,6 +117,7 @@ impl Observer {
                 .and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name)),
             link: request.link.map(|link| Box::new(link_view(self, link))),
             link_traffic: request.link.map(|_| link_traffic(self)).unwrap_or_default(),
+            replica_lag: request.replica_lag.and_then(|id| self.partitions.replica_lag(id)),
             brokers,
             controllers: self.controller_cards(),
         };

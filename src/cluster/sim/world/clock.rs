@@ -84,8 +84,11 @@ impl World {
             convert(*broker, time_ms);
         }
 
-        for since in replicas.iter_mut().filter_map(|replica| replica.stalled_since.as_mut()) {
-            *since = self.nodes[broker].clock.to_sim_time(*since);
+        for replica in replicas {
+            let caught_up = replica.last_caught_up.iter_mut().map(|(_, at)| at);
+            for time in caught_up.chain(&mut replica.stalled_since) {
+                *time = self.nodes[broker].clock.to_sim_time(*time);
+            }
         }
     }
 }

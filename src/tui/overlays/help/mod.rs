@@ -55,7 +55,7 @@ const GLYPH_LEGEND: &[(&str, ColorRole, &str)] = &[
     (glyphs::DEAD, ColorRole::Dead, "dead, cut or refused"),
     (glyphs::HALTED, ColorRole::Lag, "suspended, stalled"),
     (glyphs::ATTENTION, ColorRole::Lag, "needs attention"),
-    (glyphs::FENCED, ColorRole::Dead, "fenced by the controller"),
+    (glyphs::FENCED, ColorRole::Dead, "fenced, refuses writes"),
     (glyphs::STARTING, ColorRole::Lag, "starting, catching up"),
     (glyphs::LAST_COPY, ColorRole::Dead, "eligible leader (ELR)"),
     (glyphs::SLOW, ColorRole::Lag, "slow disk or link"),

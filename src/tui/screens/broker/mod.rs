@@ -20,10 +20,13 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Broker",
     tab: super::Screen::Cluster.spec().tab,
     keys: ScreenKeymap(keys::KEYS),
-    help: &["One broker with its address, rack and role, its log directories, the partitions \
-             that it leads, and its settings. A broker that does not answer has only the first \
-             of these. x has its actions, and adds a broker."],
+    help: &[
+        "One broker with its address, rack and role, the lag of its replicas in time, its log \
+             directories, the partitions that it leads, and its settings. A broker that does not \
+             answer lacks the last three. x has its actions, and adds a broker.",
+    ],
     timeline_height: TimelineHeight::Less,
+    request: |model, request| request.replica_lag = model.cluster.broker,
     actions: changes::broker_actions,
     on_move: update::on_move,
     resolve_selection: update::resolve_selection,

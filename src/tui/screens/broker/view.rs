@@ -3,6 +3,7 @@
 //! ```text
 //!  Broker 2 ──────────────────────────────────────────────── running
 //!  address  localhost:9093   rack  b   role  broker, active controller
+//!  lag      3 replicas, last caught up 12 s ago in orders-0
 //!  LOG DIRECTORY  REPLICAS    SIZE     FREE
 //!  /data/2              14  48 MiB  310 GiB
 //!  Leads ──────────────────────────────────────────────────── 1 of 3
@@ -14,16 +15,16 @@ use super::state::BrokerDescription;
 use crate::layout::ScreenLayout;
 use crate::list::ListFocus;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count};
-use crate::pen::{Pen, styled};
+use crate::numbers::{UNKNOWN, format_count, format_lag_time, pluralize};
+use crate::pen::{Pen, styled, truncate_partition_name, width};
 use crate::theme::ColorRole;
 use crate::widgets::mark;
 use crate::widgets::panel::{Panel, stack};
 use kafkarium_view::{BrokerCard, BrokerState, ClusterView, QuorumRoleView};
 use ratatui::layout::{Margin, Rect};
 
-/// The title and the two rows of facts.
-const FACT_ROWS: u16 = 3;
+/// The title and the three rows of facts.
+const FACT_ROWS: u16 = 4;
 /// The height of a list without the focus, and of the log directories.
 const FEW_ROWS: u16 = 4;
 
@@ -86,7 +87,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     settings.draw(pen, settings_area);
 }
 
-/// Draws a broker's state, address, rack, role and number of leaders.
+/// Draws a broker's state, address, rack, role, number of leaders, and lag.
 fn draw_facts(
     pen: &mut Pen<'_>,
     view: &ClusterView,
@@ -132,4 +133,29 @@ fn draw_facts(
         });
         pen.draw_styled(rows.x, y, rows.width, pieces.as_flattened());
     }
+
+    if rows.height >= FACT_ROWS - 1 && !name.is_dedicated_controller {
+        let label = "lag     ";
+        let (lag, role) = describe_replica_lag(view, rows.width.saturating_sub(width(label)));
+        let pieces = [styled(label, theme.fg(ColorRole::Dim)), styled(lag, theme.fg(role))];
+        pen.draw_styled(rows.x, rows.y + 2, rows.width, &pieces);
+    }
+}
+
+/// How many replicas of the broker lag, and the longest time since one was caught up.
+fn describe_replica_lag(view: &ClusterView, cells: u16) -> (String, ColorRole) {
+    let Some(lag) = &view.replica_lag else {
+        return ("no replica is known to lag".to_owned(), ColorRole::Text);
+    };
+
+    let replicas = pluralize(lag.replicas.into(), "replica");
+    let text = match format_lag_time(lag.last_caught_up.lag_ms(view.at_ms)) {
+        Some(time) => {
+            let words = format!("{replicas}, last caught up {time} ago in ");
+            let room = cells.saturating_sub(width(&words));
+            format!("{words}{}", truncate_partition_name(&lag.partition.to_string(), room))
+        }
+        None => replicas,
+    };
+    (text, ColorRole::Lag)
 }

@@ -2,10 +2,12 @@
 
 /// The explanation of the screen, in paragraphs.
 pub(super) const PARAGRAPHS: &[&str] = &[
-    "Each column is a broker, each row a topic or one of its partitions. A cell shows a replica: \
-     the leader, in sync, or a bar with its lag in records. A longer bar is more lag, on a \
-     logarithmic scale. Topics are collapsed if rows are scarce, healthy ones first and never \
-     that of the selected partition: ↵ expands one, and Esc collapses it again.",
+    "Each column is a broker, below its rack if it has one, and each row a topic or one of its \
+     partitions. A cell shows a replica: the leader, in sync, or a bar with its lag in records. A \
+     longer bar is more lag, on a logarithmic scale. A wide cell ends with the time since the \
+     replica was last caught up. ⊘ marks what refuses writes.",
+    "Topics are collapsed if rows are scarce, healthy ones first and never that of the selected \
+     partition: ↵ expands one, and Esc collapses it again.",
     "Producers follow with their rate, then the consumer groups with their lag, the worst first. \
      Their charts share the axis of the timeline, on which ✕ marks a fault. An error or a loss \
      stands in the row of its client. ↵ on any row opens its details, and w explains it. Kafka's \

@@ -1,21 +1,20 @@
 //! The positions of the parts of the Cluster screen, which drawing and the mouse share.
 //!
 //! ```text
-//! (controllers) │ brokers │ (headings) │ topics and partitions │ (scene) │ (legend) │ clients
+//! (controllers) │ (racks) │ brokers │ (headings) │ partitions │ (scene) │ (legend) │ clients
 //! ```
 //! Invariants: a wider terminal never shows less. Errors take no row from partitions or groups, so
-//! no row moves when they appear.
+//! no row moves when they appear. Which topics are expanded depends on nothing below the table.
 
-use super::client_rows;
-use crate::layout::ScreenLayout;
+use super::{client_rows, racks};
+use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::list::{NameWidths, visible_rows};
 use crate::model::Model;
-use crate::pen::width;
 use crate::scene::Scene;
+use crate::update::kill_preview;
 use kafkarium_view::{BrokerCard, BrokerId, BrokerState, ClusterView, PartitionRow};
 use ratatui::layout::Constraint::{Fill, Length};
 use ratatui::layout::{Layout, Rect};
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The cells before a partition's name.
@@ -32,6 +31,10 @@ const SPACIOUS_FROM_ROWS: u16 = 24;
 
 /// The clients keep a fifth of the body's rows, however many partitions there are.
 const CLIENT_ROWS_DIVISOR: u16 = 5;
+/// Topics expand by themselves as far as that leaves so many rows for clients, or that fifth.
+const USUAL_CLIENT_ROWS: u16 = 4;
+/// The title of the clients and one row, which expanded topics leave beside any notice.
+const CLIENT_LIST_ROWS_MIN: u16 = 2;
 const LEGEND_ROWS_MAX: u16 = 2;
 
 /// A column of the table that can grow.
@@ -78,27 +81,6 @@ fn widening_order(names: NameWidths) -> [(Column, u16); 14] {
         (Column::Name, 40),
         (Column::Brokers, 44),
     ]
-}
-
-/// The width of the longest name of each topic, which counts once however many rows it has.
-pub(super) fn topic_name_widths(rows: &[PartitionRow]) -> impl Iterator<Item = u16> {
-    let mut widths = BTreeMap::new();
-    for row in rows {
-        let widest = widths.entry(&row.name.topic).or_default();
-        *widest = name_width(row).max(*widest);
-    }
-    widths.into_values().filter(|cells| *cells > 0)
-}
-
-/// The width of the longest name that a row stands for. It does not depend on whether a topic is
-/// expanded.
-fn name_width(row: &PartitionRow) -> u16 {
-    let last_partition = match u32::try_from(row.name.partition) {
-        Ok(partition) => partition,
-        Err(_) if row.name.is_internal() => return 0,
-        Err(_) => row.folded.partitions.saturating_sub(1),
-    };
-    width(&row.name.topic) + 2 + last_partition.checked_ilog10().unwrap_or(0) as u16
 }
 
 /// One broker's column.
@@ -194,6 +176,8 @@ impl ColumnWidths {
 pub(super) struct ClusterLayout {
     /// The row of the dedicated controllers.
     pub controllers: Rect,
+    /// The row with the names of the racks.
+    pub racks: Rect,
     pub brokers: Rect,
     /// The row of the headings: the brokers' last row, or the one below it.
     pub headings: u16,
@@ -201,9 +185,7 @@ pub(super) struct ClusterLayout {
     pub table: Rect,
     /// The row below them, if there are more of them, or if names are shortened.
     pub footer: Rect,
-    /// The width of the longest name.
-    pub widest_name: u16,
-    /// How many rows the table can show without scrolling.
+    /// How many rows the table can show without scrolling, whatever is below it.
     pub table_capacity: u16,
     /// The producers and groups with their title.
     pub clients: Rect,
@@ -214,6 +196,7 @@ pub(super) struct ClusterLayout {
     pub legend: Rect,
     /// The last rows of the body that no part needs, which the timeline gets.
     pub spare_rows: u16,
+    pub width_class: WidthBreakpoint,
     pub widths: ColumnWidths,
     pub columns: Vec<BrokerColumn>,
 }
@@ -237,13 +220,20 @@ impl ClusterLayout {
         let widths =
             ColumnWidths::new(body.width, &Vec::from_iter(shown.iter().map(with_lag)), names);
 
-        let is_tall = body.height >= CARDS_FROM_ROWS && !is_dense;
+        // Notices come and go, so the rows that they take decide nothing.
+        let has_kill_row =
+            kill_preview::is_offered(model) && frame.height != HeightBreakpoint::Short;
+        let usual_height = (body.height + frame.lent_rows).saturating_sub(has_kill_row.into());
+
+        let is_tall = usual_height >= CARDS_FROM_ROWS && !is_dense;
         let has_cards = is_tall && widths.broker >= CARD_CELLS;
-        let gap = u16::from(body.height >= SPACIOUS_FROM_ROWS && !is_dense);
+        let gap = u16::from(usual_height >= SPACIOUS_FROM_ROWS && !is_dense);
         let controller_rows = u16::from(!view.controllers.is_empty());
+        let rack_rows = u16::from(view.brokers.iter().any(|card| card.rack.is_some()));
         let broker_rows = if has_cards { 6 } else { 2 };
-        let [controllers, brokers, _, below_brokers] = body.layout(&Layout::vertical([
+        let [controllers, racks, brokers, _, below_brokers] = body.layout(&Layout::vertical([
             Length(controller_rows),
+            Length(rack_rows),
             Length(broker_rows),
             Length(gap),
             Fill(1),
@@ -251,17 +241,31 @@ impl ClusterLayout {
 
         // A lesson is about its partitions, so the clients get only the rows that these leave.
         let client_count = to_rows(client_rows::count(view, frame)).min(body.height);
-        let reserved = if is_dense || frame.is_lesson_view {
-            0
-        } else {
-            let rows = client_count.min(body.height / CLIENT_ROWS_DIVISOR).max(2);
-            gap + 1 + rows + gap
+        let reserved_for = |clients: u16| {
+            let rows = clients.min(usual_height / CLIENT_ROWS_DIVISOR).max(2);
+            if is_dense || frame.is_lesson_view { 0 } else { gap + 1 + rows + gap }
         };
 
-        let available = below_brokers.height.saturating_sub(reserved);
-        let name_rows = u16::from(widest_name > widths.name && available > 1);
-        let table_capacity = available - name_rows;
-        let footer_rows = if to_rows(view.rows.total) > table_capacity {
+        // Clients come and go too, and so do the lags that take cells from the names.
+        let rows_above_table = controller_rows + rack_rows + broker_rows + gap;
+        let usual_rows =
+            usual_height.saturating_sub(rows_above_table + reserved_for(USUAL_CLIENT_ROWS));
+        let without_lags = Vec::from_iter(view.brokers.iter().map(|card| (card.id, false)));
+        let usual_name_cells = ColumnWidths::new(body.width, &without_lags, names).name;
+        let table_capacity =
+            usual_rows - u16::from(widest_name > usual_name_cells && usual_rows > 1);
+
+        // A table within its capacity takes the rows that it lacks from the clients.
+        let has_short_names = widest_name > widths.name;
+        let mut available = below_brokers.height.saturating_sub(reserved_for(client_count));
+        if requested_row_count(model, view) <= table_capacity.into() {
+            let needed = to_rows(view.rows.total) + u16::from(has_short_names);
+            let most = below_brokers.height.saturating_sub(gap + CLIENT_LIST_ROWS_MIN);
+            available = available.max(needed.min(most));
+        }
+
+        let name_rows = u16::from(has_short_names && available > 1);
+        let footer_rows = if to_rows(view.rows.total) > available - name_rows {
             u16::from(available > 1)
         } else {
             name_rows
@@ -321,9 +325,9 @@ impl ClusterLayout {
         };
         let spare_rows = if frame.is_lesson_view { 0 } else { rest - scene_rows };
 
-        // The most important brokers get the columns, in the order of the view.
+        // The most important brokers get the columns, and stand in their racks.
         shown.truncate(widths.broker_count.into());
-        shown.sort_unstable();
+        shown.sort_by_key(|index| racks::column_order(&view.brokers[*index]));
         let mut columns = Vec::new();
         let mut x = body.x + widths.before_brokers();
         for index in shown {
@@ -335,16 +339,17 @@ impl ClusterLayout {
 
         ClusterLayout {
             controllers,
+            racks,
             brokers,
             headings: table.y.saturating_sub(1),
             table,
             footer,
-            widest_name,
             table_capacity,
             clients,
             scene,
             legend,
             spare_rows,
+            width_class: frame.width,
             widths,
             columns,
         }
@@ -376,6 +381,14 @@ impl ClusterLayout {
     pub(super) fn visible_rows(&self, first: usize, total: usize) -> Range<usize> {
         visible_rows(first, first, self.table.height.into(), total)
     }
+}
+
+/// The number of rows, without that of the internal topics if it is there only for their problem.
+pub(super) fn requested_row_count(model: &Model, view: &ClusterView) -> usize {
+    let is_internal = |row: &PartitionRow| row.summary.is_some() && row.name.is_internal();
+    let has_extra_row =
+        !model.cluster.shows_internal && view.rows.rows.last().is_some_and(is_internal);
+    view.rows.total.saturating_sub(has_extra_row.into())
 }
 
 /// The indexes of the brokers in the order in which they get a column: the selected one, those with

@@ -4,13 +4,13 @@
 //! from the drawn cells. Where rows are scarce, the symbols of problems come first.
 
 use super::layout::ClusterLayout;
-use super::partitions::PartitionTable;
+use super::partitions::{PartitionTable, blocking_indicator};
 use crate::glyphs;
 use crate::pen::{Pen, width};
 use crate::scene::Scene;
 use crate::theme::ColorRole;
 use crate::widgets::mark::{self, StatusIndicator};
-use kafkarium_view::{ClusterView, PartitionSeverity, ReplicaSyncStatus};
+use kafkarium_view::{ClusterView, ReplicaSyncStatus};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
@@ -66,8 +66,10 @@ impl Legend {
         let is_visible = |broker| layout.columns.iter().any(|column| column.broker == broker);
         for row in table.rows() {
             let is_expanded = row.summary.as_ref().is_some_and(|summary| summary.is_expanded);
-            if row.severity < PartitionSeverity::MissingCopy && !is_expanded {
-                self.add_indicator(mark::partition_health_indicator(row.severity));
+            if let Some(problem) = blocking_indicator(row)
+                && (!is_expanded || row.refusal.is_some())
+            {
+                self.add_indicator(problem);
             }
             for replica in row.replicas.iter().filter(|replica| is_visible(replica.broker)) {
                 self.add_indicator(mark::replica_indicator(replica.role));

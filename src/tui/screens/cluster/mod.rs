@@ -11,8 +11,10 @@ mod keys;
 mod layout;
 mod legend;
 mod lists;
+mod names;
 mod own_clients;
 mod partitions;
+mod racks;
 mod scene;
 mod selection;
 mod state;
@@ -23,6 +25,7 @@ mod welcome;
 pub(crate) use chart_scale::ChartScale;
 pub(crate) use layout::{spare_rows, table_capacity};
 pub(crate) use own_clients::actions as own_client_actions;
+pub(crate) use racks::column_order;
 pub use state::ClusterPane;
 pub(crate) use state::{ClusterScreen, WINDOW_MS};
 

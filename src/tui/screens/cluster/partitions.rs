@@ -9,22 +9,26 @@
 //! Invariants: a longer bar is more lag, and all bars have one scale. The cost depends on the
 //! visible rows only.
 
-use super::ClusterPane;
 use super::layout::{BrokerColumn, ClusterLayout, NAME_INDENT, OFFSETS_CELLS};
 use super::lists::PARTITIONS;
 use super::selection::highlighted_index;
+use super::{ClusterPane, names};
 use crate::glyphs;
+use crate::layout::WidthBreakpoint;
 use crate::list::{DrawnList, FittedNames};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_duration, format_lag, format_offset};
+use crate::numbers::{
+    UNKNOWN, format_count, format_duration, format_lag, format_lag_time, format_offset,
+};
 use crate::pen::{Pen, styled, truncate_middle, width};
 use crate::screen::Screen;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::lag_bar;
 use crate::widgets::mark::{self, StatusIndicator};
 use kafkarium_view::{
-    BrokerCard, BrokerId, BrokerReplicaCounts, ClusterView, PartitionRow, PartitionRowOrder,
-    PartitionSeverity, Rate, ReplicaSyncStatus, ReplicaView,
+    BrokerCard, BrokerId, BrokerReplicaCounts, ClusterView, DiagnosisCause, FaultSuspect,
+    LastCaughtUp, PartitionRow, PartitionRowOrder, PartitionSeverity, Rate, ReplicaSyncStatus,
+    ReplicaView, WriteRefusal,
 };
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
@@ -36,6 +40,37 @@ const FLASH_MS: u64 = 450;
 const FLASH_PHASE_MS: u64 = 150;
 /// How long a leader counts as new, in milliseconds.
 const NEW_LEADER_MS: u64 = 30_000;
+/// The least width of a cell with a lag in time, such as `≥12s`, and with blanks in it: `≥ 12 s`.
+const TIME_FROM_CELLS: u16 = 14;
+const SPACED_TIME_FROM_CELLS: u16 = 22;
+
+/// The lag in a cell.
+#[derive(Debug, Clone, Copy)]
+struct CellLag {
+    records: u64,
+    last_caught_up: Option<LastCaughtUp>,
+    /// It is the largest of several replicas.
+    is_maximum: bool,
+}
+
+/// The mark and the words of a partition that refuses writes.
+fn refusal_indicator(refusal: WriteRefusal) -> StatusIndicator {
+    let label = match refusal {
+        WriteRefusal::NotEnoughReplicas => "refuses acks=all",
+        WriteRefusal::DiskFull => "refuses writes",
+    };
+    StatusIndicator { role: ColorRole::Dead, glyph: glyphs::REFUSES, label }
+}
+
+/// The problem that the name of a row is marked with: one that keeps clients from writing.
+pub(super) fn blocking_indicator(row: &PartitionRow) -> Option<StatusIndicator> {
+    match (row.severity, row.refusal) {
+        (PartitionSeverity::NoLeader, _) | (PartitionSeverity::Stalled, None) => {
+            Some(mark::partition_health_indicator(row.severity))
+        }
+        (_, refusal) => refusal.map(refusal_indicator),
+    }
+}
 
 /// The visible rows.
 pub(super) struct PartitionTable<'a> {
@@ -50,8 +85,9 @@ pub(super) struct PartitionTable<'a> {
 fn significant_lag(view: &ClusterView, row: &PartitionRow, replica: &ReplicaView) -> u64 {
     let skew_ms = if view.host.attached.is_some() { 2_000 } else { 150 };
     let usual_lag = row.records_per_s.map_or(0, Rate::rounded).saturating_mul(skew_ms) / 1_000 + 2;
-    let is_following =
-        replica.role == ReplicaSyncStatus::InSync && row.severity != PartitionSeverity::Stalled;
+    let is_following = replica.role == ReplicaSyncStatus::InSync
+        && row.severity != PartitionSeverity::Stalled
+        && replica.last_caught_up.is_none();
     if is_following && replica.behind <= usual_lag { 0 } else { replica.behind }
 }
 
@@ -67,15 +103,6 @@ pub(super) fn brokers_with_lag(view: &ClusterView) -> BTreeSet<BrokerId> {
         brokers.extend(lagging.map(|replica| replica.broker));
     }
     brokers
-}
-
-/// The name of a topic or partition in the table.
-fn row_name(row: &PartitionRow) -> String {
-    match &row.summary {
-        Some(_) if row.name.is_internal() => "internal".to_owned(),
-        Some(_) => row.name.topic.to_string(),
-        None => row.name.to_string(),
-    }
 }
 
 impl<'a> PartitionTable<'a> {
@@ -121,16 +148,8 @@ impl<'a> PartitionTable<'a> {
         let area = self.layout.table;
         let list = &self.model.cluster.list;
 
-        // All rows of the window decide what is folded, so that it does not change with each step.
-        let names: Vec<String> = self.view.rows.rows.iter().map(row_name).collect();
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let first = self.rows.first().map_or(0, |(index, _)| index - self.view.rows.first);
-        let fitted = FittedNames::new(
-            &names,
-            first..first + self.rows.len(),
-            self.layout.widest_name,
-            self.layout.widths.name,
-        );
+        let rows = Vec::from_iter(self.rows());
+        let fitted = names::fit(self.model, self.view, &rows, self.layout.widths.name);
         self.draw_headings(pen, &fitted);
 
         if self.view.rows.total == 0 {
@@ -163,8 +182,7 @@ impl<'a> PartitionTable<'a> {
                 area.y + (index - visible.start) as u16,
             );
             if Some(*index) == highlighted {
-                whole_name =
-                    Some(names[index - self.view.rows.first]).filter(|whole| whole != name);
+                whole_name = Some(names::whole_name(row)).filter(|whole| whole != name);
             }
         }
 
@@ -175,11 +193,25 @@ impl<'a> PartitionTable<'a> {
             &visible,
             (list.index, self.view.rows.total),
         );
-        self.draw_footer(pen, whole_name, self.view.rows.total - visible.len());
+        self.draw_footer(pen, whole_name.as_deref(), self.view.rows.total - visible.len());
     }
 
-    /// The whole name of the selected row, the number of the rows that are left out, and a key that
-    /// helps with them.
+    /// The topic in the diagnosis of refused writes, if no visible row refuses any.
+    fn hidden_refusing_topic(&self) -> Option<&'a str> {
+        if self.rows().any(|row| row.refusal.is_some()) {
+            return None;
+        }
+
+        let mut diagnoses = self.view.health.diagnoses.iter();
+        let diagnosis = diagnoses.find(|one| one.cause == DiagnosisCause::NotEnoughReplicas)?;
+        match diagnosis.suspects.first()? {
+            FaultSuspect::Partition { partition } => Some(&partition.topic),
+            _ => None,
+        }
+    }
+
+    /// A topic out of view that refuses writes or else the whole name of the selected row, the
+    /// number of the rows that are left out, and a key that helps with them.
     fn draw_footer(&self, pen: &mut Pen<'_>, whole_name: Option<&str>, hidden_rows: usize) {
         let row = self.layout.footer;
         if row.is_empty() {
@@ -188,7 +220,12 @@ impl<'a> PartitionTable<'a> {
 
         let mut x = row.x + 1;
         let end = row.right() - 1;
-        if let Some(name) = whole_name {
+        if let Some(topic) = self.hidden_refusing_topic() {
+            let StatusIndicator { role, glyph, label } =
+                refusal_indicator(WriteRefusal::NotEnoughReplicas);
+            let text = format!("{glyph} {topic} {label}");
+            x = pen.draw_text(x, row.y, end - x, &text, pen.theme.bold(role));
+        } else if let Some(name) = whole_name {
             x = pen.draw_text(
                 x,
                 row.y,
@@ -320,17 +357,17 @@ impl<'a> PartitionTable<'a> {
         let theme = pen.theme;
         let x = self.layout.table.x;
         let cells = self.layout.widths.name;
-        let state = mark::partition_health_indicator(row.severity);
-        let is_blocked = row.severity < PartitionSeverity::MissingCopy;
-        let style = match &row.summary {
-            _ if is_blocked => theme.bold(state.role),
+        let problem = blocking_indicator(row);
+        let mark = problem.map_or("", |problem| problem.glyph);
+        let style = match (problem, &row.summary) {
+            (Some(problem), _) => theme.bold(problem.role),
             _ if is_selected => theme.bold(ColorRole::Text),
-            Some(_) if !row.name.is_internal() => theme.bold(ColorRole::Text),
+            (_, Some(_)) if !row.name.is_internal() => theme.bold(ColorRole::Text),
             _ => theme.fg(ColorRole::Dim),
         };
 
         let Some(summary) = &row.summary else {
-            pen.draw_text(x + 2, y, is_blocked.into(), state.glyph, style);
+            pen.draw_text(x + 2, y, 1, mark, style);
             pen.draw_text(x + NAME_INDENT, y, cells, name, style);
             return;
         };
@@ -338,8 +375,9 @@ impl<'a> PartitionTable<'a> {
         let glyph = if summary.is_expanded { glyphs::EXPANDED } else { glyphs::COLLAPSED };
         pen.draw_text(x + 1, y, 1, glyph, theme.fg(ColorRole::Dim));
         let end = pen.draw_text(x + NAME_INDENT - 1, y, cells, name, style);
-        if is_blocked && !summary.is_expanded {
-            pen.draw_text(end + 1, y, 1, state.glyph, style);
+        // A refusal follows from a setting of the topic, so the topic has the mark too.
+        if !summary.is_expanded || row.refusal.is_some() {
+            pen.draw_text(end + 1, y, 1, mark, style);
         }
     }
 
@@ -400,8 +438,14 @@ impl<'a> PartitionTable<'a> {
                 draw_state(pen, cell, state.glyph, state.role, &["dead, no leader", state.label]);
             }
             (_, 0) => draw_state(pen, cell, state.glyph, state.role, &[state.label]),
-            (_, lag) => {
-                self.draw_lag(pen, cell, state, lag, false);
+            (_, records) => {
+                let last_caught_up = replica.last_caught_up;
+                self.draw_lag(
+                    pen,
+                    cell,
+                    state,
+                    CellLag { records, last_caught_up, is_maximum: false },
+                );
                 if is_down_in_isr(replica) {
                     draw_isr_mark(pen, cell);
                 }
@@ -409,7 +453,8 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
-    /// Draws the cell of a leader, which shows a stall or a recent election. A new leader flashes.
+    /// Draws the cell of a leader, which shows a refusal, a stall or a recent election. A new
+    /// leader flashes.
     fn draw_leader(
         &self,
         pen: &mut Pen<'_>,
@@ -423,8 +468,9 @@ impl<'a> PartitionTable<'a> {
             .map(|at_ms| now_ms.saturating_sub(at_ms))
             .filter(|ms| *ms < NEW_LEADER_MS);
 
-        match (row.stalled_since_ms, elected_ms) {
-            (Some(since_ms), _) => {
+        match (row.refusal, row.stalled_since_ms, elected_ms) {
+            (Some(refusal), ..) => draw_refusing_leader(pen, cell, refusal),
+            (None, Some(since_ms), _) => {
                 let long =
                     format!("leader, stalled {}", format_duration(now_ms.saturating_sub(since_ms)));
                 draw_state(
@@ -435,10 +481,12 @@ impl<'a> PartitionTable<'a> {
                     &[&long, "leader, stalls", "stalls"],
                 );
             }
-            (None, Some(_)) => {
+            (None, None, Some(_)) => {
                 draw_state(pen, cell, state.glyph, state.role, &["leader, new", state.label])
             }
-            (None, None) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
+            (None, None, None) => {
+                draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label])
+            }
         }
 
         if !pen.theme.reduced_motion
@@ -462,6 +510,11 @@ impl<'a> PartitionTable<'a> {
         card: &BrokerCard,
         counts: BrokerReplicaCounts,
     ) {
+        if let (Some(refusal), 0) = (counts.refusal, counts.lag_max) {
+            draw_refusing_leader(pen, cell, refusal);
+            return;
+        }
+
         let state = match counts.out_of_sync {
             _ if !card.state.is_responsive() => mark::broker_indicator(card),
             0 => mark::replica_indicator(ReplicaSyncStatus::InSync),
@@ -469,8 +522,14 @@ impl<'a> PartitionTable<'a> {
         };
 
         match (counts.lag_max, state.role, counts.leaders) {
-            (1.., ..) => {
-                self.draw_lag(pen, cell, state, counts.lag_max, true);
+            (records @ 1.., ..) => {
+                let last_caught_up = counts.last_caught_up;
+                self.draw_lag(
+                    pen,
+                    cell,
+                    state,
+                    CellLag { records, last_caught_up, is_maximum: true },
+                );
                 if !card.state.is_responsive() && counts.out_of_sync < counts.replicas {
                     draw_isr_mark(pen, cell);
                 }
@@ -492,15 +551,28 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
-    /// `✕ ▆▆▆   38`. With `is_maximum`, the lag is the largest of several replicas.
-    fn draw_lag(
-        &self,
-        pen: &mut Pen<'_>,
-        cell: Rect,
-        state: StatusIndicator,
-        lag: u64,
-        is_maximum: bool,
-    ) {
+    /// Draws a lag in time at the end of a cell, and returns the rest. All cells of a width keep
+    /// that room, so that their bars have one scale. A narrow terminal needs it for the bars.
+    fn draw_lag_time(&self, pen: &mut Pen<'_>, cell: Rect, time: Option<LastCaughtUp>) -> Rect {
+        if cell.width < TIME_FROM_CELLS || self.layout.width_class == WidthBreakpoint::Narrow {
+            return cell;
+        }
+
+        let has_blanks = cell.width >= SPACED_TIME_FROM_CELLS;
+        let rest = Rect { width: cell.width - if has_blanks { 7 } else { 5 }, ..cell };
+        if let Some(text) = time.and_then(|time| format_lag_time(time.lag_ms(self.view.at_ms))) {
+            let text = if has_blanks { text } else { text.replace(' ', "") };
+            let style = pen.theme.fg(ColorRole::Lag);
+            pen.draw_text_right(rest.right(), cell.right(), cell.y, &text, style);
+        }
+        rest
+    }
+
+    /// `✕ ▆▆▆   38  12 s`.
+    fn draw_lag(&self, pen: &mut Pen<'_>, cell: Rect, state: StatusIndicator, lag: CellLag) {
+        let CellLag { records: lag, last_caught_up, is_maximum } = lag;
+        let cell = self.draw_lag_time(pen, cell, last_caught_up);
+
         let theme = pen.theme;
         let is_wide = cell.width >= 24;
         let full_bar = if cell.width < 9 {
@@ -524,6 +596,13 @@ impl<'a> PartitionTable<'a> {
             pen.draw_text_right(x + full_bar, number_x, cell.y, "up to ", theme.fg(ColorRole::Dim));
         }
     }
+}
+
+/// `◆ refuses acks=all`.
+fn draw_refusing_leader(pen: &mut Pen<'_>, cell: Rect, refusal: WriteRefusal) {
+    let StatusIndicator { role, label, .. } = refusal_indicator(refusal);
+    let labels = [&format!("leader, {label}"), label, "refuses"];
+    draw_state(pen, cell, glyphs::LEADER, role, &labels);
 }
 
 /// Whether the metadata lists a replica in the ISR although its broker does not serve it.

@@ -5,10 +5,11 @@
 use super::ClusterPane;
 use super::client_commands::selected_client;
 use super::client_rows;
-use super::layout::{ClusterLayout, current_layout, table_capacity, topic_name_widths};
+use super::layout::{ClusterLayout, current_layout, requested_row_count, table_capacity};
 use super::lists::{
     partition_at_index, row_at_index, select_client_row, select_row, selectable_client_rows,
 };
+use super::names;
 use super::partitions::brokers_with_lag;
 use super::scene;
 use super::selection::highlighted_index;
@@ -322,8 +323,7 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
         model.cluster.broker = view.brokers.first().map(|card| card.id);
     }
 
-    // The columns do not move while the user scrolls through a long list.
-    model.cluster.list.measure_names(topic_name_widths(&rows.rows), rows.rows.len() == rows.total);
+    names::measure(model, &view);
     let lagging = &mut model.cluster.lagging_brokers;
     lagging.retain(|_, at_ms| (*at_ms..*at_ms + LAG_COLUMN_HOLD_MS).contains(&view.at_ms));
     lagging.extend(brokers_with_lag(&view).into_iter().map(|broker| (broker, view.at_ms)));
@@ -455,7 +455,7 @@ fn prefer_main_demo_topic(model: &mut Model) {
 /// Keeps the topic of the selected partition expanded. It stays so when the selection leaves it, so
 /// that no row moves, until another selected topic needs its rows.
 fn keep_selected_topic_open(model: &mut Model) {
-    let is_overfull = model.view.rows.total > table_capacity(model);
+    let is_overfull = requested_row_count(model, &model.view) > table_capacity(model);
     let cluster = &mut model.cluster;
     // A search expands every topic that it finds.
     if model.screen != Screen::Cluster || !cluster.list.filter.is_empty() {

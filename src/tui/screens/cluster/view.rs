@@ -3,7 +3,7 @@
 use super::client_commands::selected_client;
 use super::layout::ClusterLayout;
 use super::partitions::PartitionTable;
-use super::{clients, legend, scene, welcome};
+use super::{clients, legend, racks, scene, welcome};
 use crate::layout::ScreenLayout;
 use crate::list::format_position;
 use crate::model::Model;
@@ -32,6 +32,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let table = PartitionTable::new(model, view, &layout);
     draw_corner(pen, &layout, model, view, frame);
     controller_row::draw(pen, layout.controllers, view, model.marked_broker());
+    racks::draw(pen, &layout, view);
     draw_brokers(pen, &layout, &table, model, view);
     table.draw(pen);
     clients::draw(pen, model, view, frame, layout.clients);
@@ -82,7 +83,7 @@ fn draw_corner(
     }
 
     let last_y = layout.headings.saturating_sub(1);
-    for (y, (text, style)) in (layout.brokers.y..last_y).zip(lines) {
+    for (y, (text, style)) in (layout.racks.y..last_y).zip(lines) {
         pen.draw_text(x, y, cells, &text, style);
     }
 

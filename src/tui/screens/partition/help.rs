@@ -7,4 +7,6 @@ pub(super) const PARAGRAPHS: &[&str] = &[
     "┃ is the high watermark: consumers read up to there. ┊ is the last stable offset, where \
      consumers with read_committed stop. A replica will truncate hatched records, because its \
      leader does not have them. Dots after the end of a log are records that the replica lacks.",
+    "The time after a lag is how long ago the replica was last caught up. It leaves the ISR when \
+     that exceeds replica.lag.time.max.ms.",
 ];

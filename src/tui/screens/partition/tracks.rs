@@ -8,7 +8,7 @@ use super::layout::{PartitionScreenLayout, ReplicaRowSpan, name_width, selected_
 use crate::glyphs;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_lag, format_offset, pluralize};
+use crate::numbers::{UNKNOWN, format_lag, format_lag_time, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::mark;
@@ -152,7 +152,7 @@ pub(super) fn draw_replica_logs(
     for track in &layout.tracks {
         let replica = &detail.replicas[track.index];
         draw_batch_offsets(pen, replica, track, axis);
-        draw_missing_label(pen, detail, replica, track, axis);
+        draw_missing_label(pen, detail, replica, lag_time(view, replica), track, axis);
     }
 
     if layout.hidden > 0 {
@@ -453,12 +453,18 @@ fn draw_missing_records(
     }
 }
 
-/// Says where such a replica's log ends, which may be far to the left of the axis, and how many
-/// records it lacks.
+/// The time since a replica was last caught up, if it lags.
+fn lag_time(view: &ClusterView, replica: &ReplicaLogView) -> Option<String> {
+    format_lag_time(replica.last_caught_up?.lag_ms(view.at_ms))
+}
+
+/// Says where such a replica's log ends, which may be far to the left of the axis, how many records
+/// it lacks, and for what `time`.
 fn draw_missing_label(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
+    time: Option<String>,
     track: &ReplicaRowSpan,
     axis: &OffsetAxis,
 ) {
@@ -466,7 +472,9 @@ fn draw_missing_label(
     let Some(end) = replica.log_end.map(format_offset) else { return };
     let arrow = glyphs::ARROW_LEFT;
     let records = pluralize(replica.behind, "record");
+    let caught_up = time.map_or_else(String::new, |time| format!(", last caught up {time} ago"));
     let labels = [
+        format!("{arrow} its log ends at {end}, and lacks {records}{caught_up} "),
         format!("{arrow} its log ends at {end}, and lacks {records} "),
         format!("{arrow} ends at {end}, lacks {records} "),
         format!("{arrow} ends at {end} "),
@@ -725,11 +733,21 @@ fn draw_log_end(
         _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
 
-    let text = match width(&text) <= cells {
-        true => text,
-        false if is_leader => String::new(),
-        false => format!("lag {}", format_lag(replica.behind)),
+    // The time decides the ISR, so it is the last to give way. Beside it, the first column says
+    // whether the broker is down.
+    let records = format_lag(replica.behind);
+    let forms = match lag_time(view, replica) {
+        Some(time) if replica.log_end.is_none() => vec![format!("lag {time}"), time],
+        Some(time) => vec![
+            format!("{text}, {time}"),
+            format!("lag {records}, {time}"),
+            format!("{records}, {}", time.replace(' ', "")),
+            time,
+        ],
+        None if is_leader => vec![text],
+        None => vec![text, format!("lag {records}")],
     };
+    let text = forms.into_iter().find(|form| width(form) <= cells).unwrap_or_default();
     pen.draw_text(x, track.y + u16::from(track.height > 1), cells, &text, theme.fg(role));
 
     if track.height > 2 && replica.log_start > 0 {

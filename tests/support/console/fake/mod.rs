@@ -282,6 +282,7 @@ impl FakeCluster {
             records_per_s: leader.map(|_| Rate::per_second(rate)),
             stalled_since_ms: stalled.then_some(NOW_MS - 3_100),
             reason: String::new(),
+            refusal: None,
             replicas,
         }
     }
@@ -308,6 +309,7 @@ impl FakeCluster {
             log_start: 0,
             log_end: Some(end - behind as i64),
             behind,
+            last_caught_up: None,
             to_truncate: 0,
             in_isr: matches!(
                 role,
@@ -348,7 +350,13 @@ impl FakeCluster {
         let rows: Vec<PartitionRow> =
             all.iter().skip(request.first_row).take(request.row_count).cloned().collect();
         self.rows_built += rows.len();
-        VisiblePartitionRows { total: all.len(), first: request.first_row, selected_index, rows }
+        VisiblePartitionRows {
+            total: all.len(),
+            first: request.first_row,
+            selected_index,
+            rows,
+            topics: Vec::new(),
+        }
     }
 
     fn large_rows(&mut self, request: &ViewRequest) -> VisiblePartitionRows {
@@ -366,7 +374,13 @@ impl FakeCluster {
             .collect();
         self.rows_built += rows.len();
         let selected_index = request.selected.as_ref().map(|name| name.partition as usize);
-        VisiblePartitionRows { total: TOTAL, first: request.first_row, rows, selected_index }
+        VisiblePartitionRows {
+            total: TOTAL,
+            first: request.first_row,
+            rows,
+            selected_index,
+            topics: Vec::new(),
+        }
     }
 
     fn totals(&self) -> PartitionHealthCounts {

@@ -49,6 +49,7 @@ fn replica(
         committed_end: end.min(12_866),
         in_isr: matches!(role, ReplicaSyncStatus::Leader | ReplicaSyncStatus::InSync),
         behind: (LOG_END - end) as u64,
+        last_caught_up: None,
         diverges_at: None,
         // No one has read this log before its first batch.
         batches_from: batches(end, request).first().map_or(request.from, |head| head.base_offset),

@@ -461,6 +461,11 @@ impl ObservedBroker {
         }
     }
 
+    /// When all its replicas were in sync again after its last outage.
+    pub(crate) fn repaired_at_ms(&self) -> Option<u64> {
+        self.outage.as_ref()?.repair?.in_sync_at_ms
+    }
+
     pub(crate) fn failover_steps(&self) -> Option<FailoverSteps> {
         let outage = self.outage.as_ref()?;
         let repair = outage.repair?;

@@ -9,6 +9,7 @@ pub(super) mod disk_loss;
 pub(super) mod polled;
 pub(super) mod quorum;
 mod quorum_view;
+mod racks;
 
 pub(super) use cards::BrokerCardReader;
 pub(super) use quorum_view::QuorumReader;

@@ -18,6 +18,7 @@ mod outages;
 mod partitions;
 mod pipelines;
 mod quorum;
+mod racks;
 
 use super::Observer;
 use super::partition::ObservedPartition;
@@ -154,6 +155,7 @@ impl<'a> Explainer<'a> {
     /// The causes of something; `None` if there is nothing to explain.
     pub(super) fn explain(&self, about: &ExplanationSubject) -> Option<CausalExplanation> {
         let mut explanation = self.explain_subject(about)?;
+        explanation.steps.extend(self.rack_steps(about));
         explanation.steps.extend(self.finding_steps(about));
         explanation.steps.extend(self.kafka_difference_step(about));
         explanation.steps.extend(self.dedicated_controllers_step());

@@ -3,6 +3,7 @@
 
 use super::super::describe::describe_process_state;
 use super::super::event_ring::{EventDetail, NewClusterEvent};
+use super::super::partitions::write_obstacle::is_down;
 use super::super::{DiskUsage, Observer};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_faults::FaultCategory;
@@ -91,6 +92,15 @@ impl Observer {
             || broker.has_unreported_death();
         let has_ended = state.is_dead() && !broker.is_mere_silence(&state);
         let cause = if completes_previous { cause.or(previous_event) } else { cause };
+
+        // The event of the last broker of a rack names the rack.
+        let goes_down = (has_ended || state == BrokerState::Suspended)
+            && (!is_down(broker.availability()) || broker.has_unreported_death());
+        let racks = self.brokers.down_racks(self.metadata.image(), Some(id));
+        let description = match racks.iter().find(|rack| goes_down && rack.brokers.contains(&id)) {
+            Some(rack) => description.map(|(kind, text)| (kind, rack.event_text(&text))),
+            None => description,
+        };
 
         self.brokers.set_process_state(
             id,

@@ -133,6 +133,7 @@ impl<'a> PartitionDetailReader<'a> {
             committed_end: partition.committed_end(replica.broker),
             in_isr: replica.in_isr,
             behind: replica.behind,
+            last_caught_up: replica.last_caught_up,
             diverges_at: partition.predicted_truncation(replica.broker),
             batches_from: log.map_or(0, |log| log.detail.from),
             batches,

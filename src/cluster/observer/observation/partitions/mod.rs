@@ -14,10 +14,12 @@ pub(super) mod detail_view;
 pub(super) mod elections;
 mod failover_counts;
 pub(super) mod handovers;
+mod lag_times;
 mod min_isr;
 pub(super) mod partition;
 pub(super) mod ranked_set;
 mod rates;
+pub(super) mod refusals;
 pub(super) mod replica;
 mod topic_tree;
 pub(super) mod topics;
@@ -109,6 +111,7 @@ fn collapsed_row(name: &PartitionName, folded: CollapsedPartitions) -> Partition
         records_per_s: None,
         stalled_since_ms: None,
         reason: String::new(),
+        refusal: None,
     }
 }
 
@@ -610,6 +613,7 @@ impl ObservedPartitions {
             first: request.first_row,
             rows,
             selected_index: window.selected_index,
+            topics: self.tally.topics.partition_counts(),
         }
     }
 
@@ -658,6 +662,7 @@ impl ObservedPartitions {
             total: listing.rows.len(),
             first: request.first_row,
             selected_index: selected.map(|key| listing.rows.rank(&key)),
+            topics: self.tally.topics.partition_counts(),
             rows,
         }
     }

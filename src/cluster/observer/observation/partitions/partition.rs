@@ -8,6 +8,7 @@
 
 use super::commits::CommittedEpochs;
 use super::handovers::{Handover, HandoverCause, HandoverElection, Handovers};
+use super::lag_times::{LagTimes, time_of};
 use super::rates::PartitionRates;
 use super::replica::ObservedReplica;
 use kafkarium_command::values::join_ids;
@@ -17,7 +18,7 @@ use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, Re
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
     CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity, Rate,
-    ReplicaSyncStatus, ReplicaView,
+    ReplicaSyncStatus, ReplicaView, WriteRefusal,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -81,12 +82,13 @@ pub(crate) struct ObservedReplicaUpdate {
 }
 
 /// The data that only the leader reports.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 struct LeaderReportedPartitionStats {
     at_ms: u64,
     open_transaction_offset: Option<i64>,
     blocking_producer_id: Option<i64>,
     stalled_since_ms: Option<u64>,
+    lag_times: LagTimes,
 }
 
 /// The time and id of an event about a partition, which outlives the event ring.
@@ -146,6 +148,9 @@ pub(crate) struct PartitionTotalsContribution {
     /// the high watermark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) below_min_isr: Option<u64>,
+    /// The times of the followers that still lack records.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) lag_times: LagTimes,
 }
 
 /// The observed state of one partition: the controller's decision and the latest report of each
@@ -195,6 +200,9 @@ pub(crate) struct ObservedPartition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) blocking_producer_id: Option<i64>,
     pub(crate) stalled_since_ms: Option<u64>,
+    /// By the last report of a leader.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) lag_times: LagTimes,
     pub(crate) severity_since_ms: u64,
     watermark_per_s: Rate,
     end_per_s: Rate,
@@ -230,6 +238,7 @@ impl ObservedPartition {
             blocked_since_ms: None,
             blocking_producer_id: None,
             stalled_since_ms: None,
+            lag_times: LagTimes::new(),
             severity_since_ms: at_ms,
             watermark_per_s: Rate::ZERO,
             end_per_s: Rate::ZERO,
@@ -433,7 +442,9 @@ impl ObservedPartition {
         let stalled_since_ms = replica.stalled_since.map(|since| since.as_millis());
         let open_transaction_offset =
             Some(replica.last_stable_offset).filter(|offset| *offset < replica.high_watermark);
+        let lag_times = self.lag_times_after(at_ms, replica);
         let is_unchanged = is_same
+            && self.lag_times == lag_times
             && self.open_transaction_offset == open_transaction_offset
             && self.high_watermark == Some(replica.high_watermark)
             && self.stalled_since_ms.is_none()
@@ -444,6 +455,7 @@ impl ObservedPartition {
             open_transaction_offset,
             blocking_producer_id: replica.blocking_producer_id,
             stalled_since_ms,
+            lag_times,
         });
         (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
     }
@@ -491,6 +503,7 @@ impl ObservedPartition {
                     leader_report.blocking_producer_id.or(self.blocking_producer_id);
             }
             self.stalled_since_ms = leader_report.stalled_since_ms;
+            self.lag_times = leader_report.lag_times;
         }
     }
 
@@ -721,6 +734,7 @@ impl ObservedPartition {
                 .iter()
                 .filter(|broker| !is_broker_active(liveness, **broker))
                 .count(),
+            lag_times: self.present_lag_times(&replicas),
             replicas,
         }
     }
@@ -923,6 +937,7 @@ impl ObservedPartition {
                 log_start: report.map_or(0, |report| report.log_start),
                 log_end: report.map(|report| report.log_end),
                 behind: self.replica_lag(*broker),
+                last_caught_up: time_of(&self.counted.lag_times, *broker),
                 to_truncate: self.records_to_truncate(*broker),
                 in_isr: self.state.isr.contains(broker),
             }
@@ -960,6 +975,7 @@ impl ObservedPartition {
             records_per_s: has_rate.then_some(self.watermark_per_s),
             stalled_since_ms: if is_stalled { self.stalled_since_ms } else { None },
             reason: self.stall_reason(liveness),
+            refusal: self.counted.below_min_isr.and(Some(WriteRefusal::NotEnoughReplicas)),
         }
     }
 

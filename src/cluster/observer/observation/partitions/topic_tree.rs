@@ -7,8 +7,9 @@ use super::super::shared_map::CowMap;
 use super::partition::{CountedReplica, ObservedPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    BrokerReplicaCounts, CollapsedPartitions, InSyncCount, PartitionName, PartitionRow,
-    PartitionSeverity, Rate, TopicRowSummary, ViewRequest, is_internal, topics_to_expand,
+    BrokerReplicaCounts, CollapsedPartitions, InSyncCount, LastCaughtUp, PartitionName,
+    PartitionRow, PartitionSeverity, Rate, TopicRowSummary, ViewRequest, WriteRefusal, is_internal,
+    topics_to_expand,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,6 +53,9 @@ pub(super) struct TopicSums {
     replication: BTreeMap<MissingReplicas, u32>,
     brokers: BTreeMap<BrokerId, BrokerReplicaCounts>,
     lags: BTreeMap<(BrokerId, u64), u32>,
+    lag_times: BTreeMap<(BrokerId, LastCaughtUp), u32>,
+    /// The leaders of the partitions below `min.insync.replicas`.
+    refusing_leaders: BTreeMap<BrokerId, u32>,
 }
 
 fn count_value<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, value: K, add: bool) {
@@ -73,6 +77,12 @@ impl TopicSums {
         step(&mut self.partitions.under_replicated, counted.is_under_replicated);
         super::add_or_remove_rate(&mut self.records_per_s, counted.watermark_per_s, add);
         count_value(&mut self.severities, counted.severity, add);
+        for time in &counted.lag_times {
+            count_value(&mut self.lag_times, *time, add);
+        }
+        if let (Some(leader), Some(_)) = (counted.leader, counted.below_min_isr) {
+            count_value(&mut self.refusing_leaders, leader, add);
+        }
 
         let out_of_sync = counted.replicas.iter().filter(|replica| replica.is_out_of_sync).count();
         let not_running_in_sync = out_of_sync + counted.down_in_isr;
@@ -101,6 +111,15 @@ impl TopicSums {
         self.severities.keys().next().copied().unwrap_or_default()
     }
 
+    /// Its claim to rows. Refused writes count like writes that wait.
+    fn urgency(&self) -> PartitionSeverity {
+        if self.refusing_leaders.is_empty() {
+            self.severity()
+        } else {
+            self.severity().min(PartitionSeverity::Stalled)
+        }
+    }
+
     pub(super) fn row(&self, topic: &Arc<str>, is_expanded: bool) -> PartitionRow {
         // The row shows the partition with the most replicas out of sync, and the largest lag of
         // each broker.
@@ -109,10 +128,15 @@ impl TopicSums {
         let brokers = self.brokers.iter().filter(|(_, counts)| counts.replicas > 0).map(
             |(broker, counts)| {
                 let largest = self.lags.range((*broker, 0)..=(*broker, u64::MAX)).next_back();
+                let earliest = LastCaughtUp { at_ms: 0, is_exact: false };
+                let oldest = self.lag_times.range((*broker, earliest)..).next().map(|(key, _)| key);
+                let refuses = self.refusing_leaders.contains_key(broker);
                 (
                     *broker,
                     BrokerReplicaCounts {
                         lag_max: largest.map_or(0, |((_, lag), _)| *lag),
+                        last_caught_up: oldest.filter(|(id, _)| id == broker).map(|(_, at)| *at),
+                        refusal: refuses.then_some(WriteRefusal::NotEnoughReplicas),
                         ..*counts
                     },
                 )
@@ -128,6 +152,7 @@ impl TopicSums {
             summary: Some(TopicRowSummary { is_expanded, in_sync, brokers: brokers.collect() }),
             severity: self.severity(),
             records_per_s: Some(self.records_per_s),
+            refusal: (!self.refusing_leaders.is_empty()).then_some(WriteRefusal::NotEnoughReplicas),
             ..super::collapsed_row(&PartitionName::all_of_topic(topic), self.partitions)
         }
     }
@@ -191,19 +216,22 @@ impl TopicTree {
 
         let is_wanted =
             is_search || is_opened(&TopicKey::Internal) || selected == Some(TopicKey::Internal);
-        let hidden_rows =
-            usize::from(request.hides_internal && !is_wanted && self.can_hide_internal());
-        let topic_rows = self.topics.len() - hidden_rows;
+        let has_optional_row =
+            request.hides_internal && !is_wanted && self.topics.get(&TopicKey::Internal).is_some();
+        let topic_rows =
+            self.topics.len() - usize::from(has_optional_row && self.can_hide_internal());
 
         // The opened topics get their rows first. Other topics of users expand by themselves as far
-        // as the table has space.
+        // as the table has space. The row of the internal topics appears for moments during a
+        // repair, which must collapse none of them.
         let opened_rows: usize =
             self.topics.iter().filter(|(key, _)| is_opened(key)).map(|(_, sums)| sums.len()).sum();
-        let spare_rows = request.table_rows.saturating_sub(topic_rows + opened_rows);
+        let lasting_rows = self.topics.len() - usize::from(has_optional_row) + opened_rows;
+        let spare_rows = request.table_rows.saturating_sub(lasting_rows);
         let candidates =
             self.topics.iter().take_while(|(key, _)| spare_rows > 0 && **key != TopicKey::Internal);
         let candidates: Vec<_> = candidates
-            .map(|(key, sums)| (sums.severity(), if is_opened(key) { 0 } else { sums.len() }))
+            .map(|(key, sums)| (sums.urgency(), if is_opened(key) { 0 } else { sums.len() }))
             .collect();
         let fitting = topics_to_expand(&candidates, spare_rows);
 

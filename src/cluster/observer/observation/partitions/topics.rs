@@ -20,9 +20,9 @@ use kafkarium_engine::controller::placement::ReplicaPlacer;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_view::is_internal;
 use kafkarium_view::{
-    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest,
-    Rate, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort,
-    TopicsViewRequest,
+    AllTopicsTotals, LISTED_TOPICS_MAX, PartitionSeverity, PipelineTopic, PlacementPreview,
+    PlacementPreviewRequest, Rate, TopicConfigRow, TopicConfigSourceView, TopicDetail,
+    TopicListView, TopicRow, TopicSort, TopicsViewRequest,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -151,6 +151,17 @@ pub(crate) struct ObservedTopics {
 }
 
 impl ObservedTopics {
+    /// The topics of users with their numbers of partitions, or [`LISTED_TOPICS_MAX`] of them at
+    /// even distances. It costs a pass over the topics.
+    pub(super) fn partition_counts(&self) -> Vec<(Arc<str>, u32)> {
+        let count = self.own.topics as usize;
+        let of_users = self.known.iter().filter(|(name, _)| !is_internal(name));
+        let listed = of_users
+            .enumerate()
+            .filter(|(index, _)| index * LISTED_TOPICS_MAX % count.max(1) < LISTED_TOPICS_MAX);
+        listed.map(|(_, (name, topic))| (Arc::clone(name), topic.partitions)).collect()
+    }
+
     /// Adds a partition to the sums of its topic, or removes it.
     pub(crate) fn add_or_remove_partition(
         &mut self,

@@ -185,6 +185,7 @@ impl FakeHost {
                 epochs: Vec::new(),
                 isr: state.isr.clone(),
                 maximal_isr: state.isr.clone(),
+                last_caught_up: Vec::new(),
                 stalled_since: match self.stalled.get(&partition) {
                     Some(at) if leads => Some(Instant::from_millis(*at)),
                     _ => None,
