@@ -58,6 +58,8 @@ pub enum ConsoleOnlyCommand {
     },
     /// `keep crash.krec`.
     SaveRecording(PathBuf),
+    /// `events orders`; empty: all events.
+    Events(String),
     /// `sql select count(*) from orders`; empty: opens the editor.
     Sql(String),
     /// `learn leader-failover`; `None`: the list of lessons.
@@ -78,8 +80,8 @@ pub(crate) fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyComm
     }
 
     // Names of files and filters are one argument, even with spaces.
-    let is_text =
-        matches!(verb, "screenshot" | "record" | "keep" | "filter" | "sql") && !rest.is_empty();
+    let is_text = matches!(verb, "screenshot" | "record" | "keep" | "filter" | "events" | "sql")
+        && !rest.is_empty();
     let is_quoted = split_words(rest).is_ok_and(|args| args.len() == 1);
     let command = if is_text && !is_quoted {
         parse_words(&[verb.to_owned(), rest.to_owned()])
@@ -130,6 +132,7 @@ fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand
                 offset,
             }
         }
+        ConsoleCommand::Events { text } => ConsoleOnlyCommand::Events(text.unwrap_or_default()),
         ConsoleCommand::Sql { query } => ConsoleOnlyCommand::Sql(query.unwrap_or_default()),
         ConsoleCommand::Learn { name: None } => ConsoleOnlyCommand::Learn(None),
         ConsoleCommand::Learn { name: Some(name) } => {

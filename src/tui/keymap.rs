@@ -14,7 +14,7 @@ use super::key_binding::{
 use super::list::{SelectionMove, input};
 use super::msg::{ClockKey, Cmd};
 use super::screen::Screen;
-use super::screens::ScreenSpec;
+use super::screens::{ScreenSpec, events};
 use super::update::{actions, changes, time};
 
 pub use super::key_names::key_for_name;
@@ -115,6 +115,10 @@ const SHARED: &[KeyBinding] = &[
         KeyBindingRequirement::Nothing,
         time::go_to_toast_or_bookmark,
     ),
+    clock_binding(events::OPEN_KEY, "list all events", KeyBindingRequirement::Nothing, |model| {
+        events::open(model, "")
+    })
+    .with_commands(&["events"]),
     clock_binding("m", "mark this time", KeyBindingRequirement::Past, time::add_bookmark),
     clock_binding(
         "Z",
@@ -252,6 +256,7 @@ mod tests {
             &records::RECORD_SPEC,
             &crate::screens::broker::SPEC,
             &crate::screens::application::SPEC,
+            &events::SPEC,
         ])
     }
 

@@ -299,7 +299,10 @@ impl Model {
 
     /// The rows that the screen leaves for the timeline.
     pub(crate) fn timeline_height(&self) -> TimelineHeight {
-        if self.cluster.dense || self.shows_only_lesson_picture() {
+        if self.cluster.dense
+            || self.shows_only_lesson_picture()
+            || self.event_list_page().is_some()
+        {
             TimelineHeight::Least
         } else if self.screen == Screen::Cluster && self.cluster.shows_scene {
             TimelineHeight::Usual
@@ -436,7 +439,7 @@ impl Model {
     /// Whether the page for an empty cluster is shown.
     pub(crate) fn shows_welcome_page(&self) -> bool {
         self.screen == Screen::Cluster
-            && self.cluster.broker_page.is_none()
+            && !self.cluster.has_page()
             && self.view.health.no_topics
             && self.view.rows.total == 0
             && self.cluster.list.filter.is_empty()

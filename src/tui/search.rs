@@ -4,20 +4,7 @@
 
 use kafkarium_lessons::GLOSSARY;
 use kafkarium_view::lesson_model::Lesson;
-
-/// Whether each typed word is in one of the texts. An empty search matches everything.
-pub(crate) fn matches_search(query: &str, texts: &[&str]) -> bool {
-    let texts: Vec<String> = texts.iter().map(|text| text.to_lowercase()).collect();
-    query.to_lowercase().split_whitespace().all(|word| texts.iter().any(|text| text.contains(word)))
-}
-
-/// The same for the filter of a list, which a leading `!` inverts.
-pub(crate) fn matches_filter(filter: &str, texts: &[&str]) -> bool {
-    match filter.strip_prefix('!') {
-        Some(inverted) => inverted.trim().is_empty() || !matches_search(inverted, texts),
-        None => matches_search(filter, texts),
-    }
-}
+pub(crate) use kafkarium_view::search::{matches_filter, matches_search};
 
 /// Whether a lesson matches the search: by its name, title, subject, or the titles of its steps.
 pub(crate) fn lesson_matches(lesson: &Lesson, query: &str) -> bool {

@@ -183,7 +183,7 @@ const SCRIPT: &str = "
 
 /// Verbs that only one of them has, or that are about a console: `tests/it/cli` and the console's
 /// own tests have them.
-const HOST_SPECIFIC: [&str; 37] = [
+const HOST_SPECIFIC: [&str; 38] = [
     "broker metrics",
     "plant",
     "pause",
@@ -210,6 +210,7 @@ const HOST_SPECIFIC: [&str; 37] = [
     "legend",
     "motion",
     "xray",
+    "events",
     "sql",
     "learn",
     "copy",

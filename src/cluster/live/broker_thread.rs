@@ -901,6 +901,17 @@ impl BrokerThread {
         for error in counted.errors {
             self.host.lock_client_errors().record(error, now);
         }
+        if let Some(
+            Response::AlterConfigs(_)
+            | Response::IncrementalAlterConfigs(_)
+            | Response::CreatePartitions(_),
+        ) = response
+        {
+            self.host.has_unobserved_change.store(true, Ordering::Relaxed);
+        }
+        if !counted.deletions.is_empty() {
+            self.host.lock_observer().observer.record_deletions(counted.deletions);
+        }
         // The host can find the process of a producer only while its connection is open.
         if counted.is_first_write {
             self.host.client_reports.add(self.client_counters.take_report(connection, now));

@@ -20,8 +20,11 @@ use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::{BrokerSnapshot, ReplicaRole, ReplicaStateReport};
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::DEMO_RETENTION_CLIENT_ID;
 use kafkarium_workload::demo::{self, KEPT_BYTES, SEGMENT_BYTES, TOPIC_BYTES_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -150,7 +153,10 @@ impl LiveCluster {
             }
 
             // Connecting can take long, so it does not come between a read and its deletion.
-            let mut transport = self.inner.connect_plaintext().ok()?;
+            let config = self.inner.own_client_config(&self.inner.internal_bootstrap_servers());
+            let client_id = DEMO_RETENTION_CLIENT_ID.to_owned();
+            let config = ConnectionConfig { client_id, ..config.ok()? };
+            let mut transport = TcpTransport::from_config(config).ok()?;
             transport.connect().ok()?;
             for _ in 0..(replica.size_bytes - KEPT_BYTES) / SEGMENT_BYTES {
                 let Some(end) = find_end(SEGMENT_BYTES) else { break };

@@ -74,6 +74,9 @@ pub(crate) struct LiveHostState {
     pub ack_audit: SharedAckAudit,
     /// What brokers have counted of their clients.
     pub client_reports: ClientReportQueue,
+    /// A client has changed settings or added partitions, which the observer finds only in the
+    /// metadata.
+    pub has_unobserved_change: AtomicBool,
     /// Locked before the mailboxes and the clock.
     busy_brokers: Mutex<BusyBrokerTracker>,
     pub interceptor: OnceLock<Arc<dyn RequestInterceptor>>,
@@ -137,6 +140,7 @@ impl LiveHostState {
             wire: WireRecorder::default(),
             ack_audit: SharedAckAudit::default(),
             client_reports: ClientReportQueue::default(),
+            has_unobserved_change: AtomicBool::new(false),
             busy_brokers: Mutex::default(),
             interceptor: OnceLock::new(),
             request_counts: Mutex::default(),

@@ -38,8 +38,8 @@ const UNOBSERVED_EVENTS_MAX: u64 = 5_000;
 const STORE_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Feeds the observer of a cluster that no console or command watches, before events or first
-/// fetches are dropped, and while the process of a new producer can still be found. After a gap in
-/// the events, losses would be unknown for good.
+/// fetches are dropped, and while the process of a new producer can still be found, and after a
+/// change of settings. After a gap in the events, losses would be unknown for good.
 #[derive(Default)]
 pub(super) struct ObserverCatchUp {
     checked_at: Option<Instant>,
@@ -57,7 +57,8 @@ impl ObserverCatchUp {
 
         let host = &supervisor.host;
         let now = host.clock.now();
-        let is_behind = host.history.unobserved_count() > UNOBSERVED_EVENTS_MAX
+        let is_behind = host.has_unobserved_change.swap(false, Ordering::Relaxed)
+            || host.history.unobserved_count() > UNOBSERVED_EVENTS_MAX
             || host.lock_subscriptions().awaits_start_offsets(now)
             || !host.client_reports.is_empty()
             || supervisor.awaits_client_processes();

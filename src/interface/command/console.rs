@@ -77,6 +77,12 @@ pub enum ConsoleCommand {
         #[arg(long)]
         records: bool,
     },
+    /// List all events, the newest first
+    Events {
+        /// Show only the events with these words; !TEXT shows all others
+        #[arg(allow_hyphen_values = true)]
+        text: Option<String>,
+    },
     /// Query topics with SQL
     Sql {
         /// The query; without it an editor opens
@@ -177,6 +183,9 @@ impl Command {
     pub fn console_only_error(&self) -> String {
         let elsewhere = match self {
             Command::Console(ConsoleCommand::Sql { .. }) => ", and in a shell use `kafkarium sql`",
+            Command::Console(ConsoleCommand::Events { .. }) => {
+                ", and in a shell use `kafkarium sql 'select * from kafkarium_facts'`"
+            }
             Command::Console(ConsoleCommand::Learn { .. }) => {
                 ", and in a shell use `kafkarium play`"
             }

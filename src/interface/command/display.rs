@@ -507,6 +507,9 @@ fn console_command_line(command: &ConsoleCommand) -> CommandLine {
             let line = if let Some(offset) = offset { line.flag("--offset", offset) } else { line };
             line.flag_if("--records", *records)
         }
+        ConsoleCommand::Events { text } => {
+            with_optional_arg(CommandLine::new("events"), text.as_deref())
+        }
         ConsoleCommand::Sql { query } => {
             with_optional_arg(CommandLine::new("sql"), query.as_deref())
         }

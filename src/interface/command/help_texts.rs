@@ -778,6 +778,13 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["topic describe"],
     ),
     define_help(
+        "events",
+        "Lists the last 10,000 events with their time and kind. Plain mode prints them, the oldest \
+         first.",
+        &["events", "events orders"],
+        &["sql"],
+    ),
+    define_help(
         "sql",
         "Topics are tables, as in `kafkarium sql`. The result is refreshed while it is open. \
          Statements that write are refused.",

@@ -66,6 +66,7 @@ pub const SECTIONS: &[ManualSection] = &[
             "sort",
             "legend",
             "motion",
+            "events",
             "sql",
             "learn",
             "copy",

@@ -239,6 +239,7 @@ impl Command {
                 | ConsoleCommand::Sort { .. }
                 | ConsoleCommand::Legend { .. }
                 | ConsoleCommand::Motion { .. }
+                | ConsoleCommand::Events { .. }
                 | ConsoleCommand::Sql { .. }
                 | ConsoleCommand::Learn { .. }
                 | ConsoleCommand::Copy { .. } => Properties::OTHER.read_only(),

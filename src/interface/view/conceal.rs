@@ -29,6 +29,14 @@ impl TimelineEventKind {
             || is_of_device
             || matches!(self, Kind::Healed | Kind::Clock | Kind::Access | Kind::Mark)
     }
+
+    /// Whether the event may give away the cause of an incident.
+    pub(crate) fn reveals_cause(self) -> bool {
+        use TimelineEventKind as Kind;
+        self.is_intervention()
+            || matches!(self, Kind::Throttled | Kind::ConfigChanged | Kind::RecordsDeleted)
+            || matches!(self, Kind::ProblemBegan | Kind::ProblemEnded)
+    }
 }
 
 impl ExplanationSubject {
@@ -72,9 +80,11 @@ impl ClusterView {
         if let Some(page) = &mut self.application {
             page.application.throttle_ms = 0;
         }
-        self.timeline.events.retain(|event| {
-            !event.kind.is_intervention() && event.kind != TimelineEventKind::Throttled
-        });
+        self.timeline.events.retain(|event| !event.kind.reveals_cause());
+        if let Some(list) = &mut self.event_list {
+            list.rows.retain(|event| !event.kind.reveals_cause());
+            list.selected.take_if(|(_, event)| event.kind.reveals_cause());
+        }
 
         self.host.can = HostCapabilities {
             faults: false,

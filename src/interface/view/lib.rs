@@ -30,6 +30,7 @@ mod conceal;
 mod diagnosis;
 mod encodings;
 pub mod event_buffer;
+mod event_list;
 mod faults;
 mod forecast;
 mod groups;
@@ -55,6 +56,7 @@ mod recorded;
 mod replica_lag;
 mod rules;
 mod scene;
+pub mod search;
 mod sql;
 pub mod status;
 mod tail;
@@ -80,6 +82,7 @@ pub use client_errors::{
 pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, format_time_range};
 pub use diagnosis::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 pub use encodings::{FieldEncoding, TopicEncodings, TopicEncodingsRequest};
+pub use event_list::{EventList, EventListRequest};
 pub use faults::{LinkTraffic, LinkTrafficTable, NetworkLinkView};
 pub use forecast::{
     CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome, format_partition_names,
@@ -112,7 +115,8 @@ pub use messages::{
     short_client_id,
 };
 pub use own_clients::{
-    CONSOLE_CLIENT_ID, OWN_CLIENT_ID, OwnClient, is_own_client_id, load_client_id,
+    CONSOLE_CLIENT_ID, DEMO_RETENTION_CLIENT_ID, OWN_CLIENT_ID, OwnClient, is_own_client_id,
+    load_client_id,
 };
 pub use partition_detail::{
     FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, PartitionWriteState,
@@ -213,6 +217,8 @@ pub struct ViewRequest {
     pub pipelines: Option<usize>,
     /// Include the page of an application.
     pub application: Option<accounts::ApplicationRequest>,
+    /// Include a window of the list of all events.
+    pub event_list: Option<EventListRequest>,
     /// Include the metadata quorum.
     pub quorum: bool,
     /// Include messages.
@@ -256,6 +262,7 @@ impl Default for ViewRequest {
             placement: None,
             pipelines: None,
             application: None,
+            event_list: None,
             quorum: false,
             wire: None,
             partition: None,
@@ -341,6 +348,8 @@ pub struct ClusterView {
     pub pipelines: Option<Box<PipelineGraph>>,
     /// The application requested in [`ViewRequest::application`].
     pub application: Option<Box<accounts::ApplicationView>>,
+    /// The events requested in [`ViewRequest::event_list`].
+    pub event_list: Option<Box<EventList>>,
     /// The metadata quorum, if it was requested.
     pub quorum: Option<Box<QuorumView>>,
     /// Messages, if they were requested and the host records them.
@@ -781,6 +790,12 @@ pub enum TimelineEventKind {
     BrokerSilent,
     /// An outage is over, in which partitions would have acknowledged no write with `acks=all`.
     WritesUnavailable,
+    /// A client has deleted records. Retention has no event.
+    RecordsDeleted,
+    /// A finding has begun that no other event tells, such as a growing lag.
+    ProblemBegan,
+    /// Such a finding has ended. Its cause is its start.
+    ProblemEnded,
 }
 
 impl TimelineEventKind {
@@ -822,6 +837,9 @@ impl TimelineEventKind {
             TimelineEventKind::Mark => "mark",
             TimelineEventKind::Access => "access",
             TimelineEventKind::KafkaDiffers => "kafka_differs",
+            TimelineEventKind::RecordsDeleted => "records_deleted",
+            TimelineEventKind::ProblemBegan => "problem_began",
+            TimelineEventKind::ProblemEnded => "problem_ended",
         }
     }
 }
@@ -879,6 +897,8 @@ pub enum ExplanationSubject {
     Diagnosis(DiagnosisCause),
     /// An error that a client receives, and then all other recent ones.
     ClientError(ClientErrorKey),
+    /// The event with this id.
+    Event(u64),
 }
 
 /// A chain of causes, the first cause first.

@@ -67,6 +67,10 @@ pub fn load_client_id(name: &str) -> Arc<str> {
 /// there, so they are no findings.
 pub const CONSOLE_CLIENT_ID: &str = "kafkarium-console";
 
+/// The `client.id` with which the demo deletes its own old records. Like retention, that has no
+/// event.
+pub const DEMO_RETENTION_CLIENT_ID: &str = "kafkarium-demo-retention";
+
 /// Whether a `client.id` is that of a command of this program, or of one of its loads.
 pub fn is_own_client_id(id: &str) -> bool {
     id == OWN_CLIENT_ID || id.starts_with(OWN_CLIENT_PREFIX)

@@ -141,6 +141,7 @@ fn question(subject: &ExplanationSubject, view: &ClusterView) -> String {
         ExplanationSubject::Diagnosis(_) | ExplanationSubject::ClientError(_) => {
             "What do clients get?".into()
         }
+        ExplanationSubject::Event(_) => "What led to this event, and what followed?".into(),
         ExplanationSubject::Clock => "Why is time paused?".into(),
         ExplanationSubject::Transaction(id) => format!("Why is a transaction of {id} still open?"),
         ExplanationSubject::Partition(name) => format!("Why is {name} like this?"),

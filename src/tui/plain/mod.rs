@@ -171,7 +171,11 @@ impl PlainModeReporter {
         let new: Vec<&TimelineEvent> =
             view.timeline.events.iter().filter(|event| event.id > last_event).collect();
         let mut of_kind: BTreeMap<TimelineEventKind, Vec<&TimelineEvent>> = BTreeMap::new();
-        for event in &new {
+        // The line of the headline tells what begins and ends.
+        let is_of_problem = |kind| {
+            matches!(kind, TimelineEventKind::ProblemBegan | TimelineEventKind::ProblemEnded)
+        };
+        for event in new.iter().filter(|event| !is_of_problem(event.kind)) {
             of_kind.entry(event.kind).or_default().push(event);
         }
 
@@ -289,7 +293,7 @@ fn format_log_line(view: &ClusterView, at_ms: u64, what: &str) -> String {
 fn to_sentence(text: &str) -> String {
     let text = text.trim();
     let begins_with_word =
-        ["broker ", "link ", "topic ", "disk ", "clock ", "fenced ", "kill ", "the "];
+        ["broker ", "link ", "topic ", "disk ", "clock ", "fenced ", "kill ", "the ", "cluster: "];
     let mut out = String::with_capacity(text.len() + 1);
     let mut letters = text.chars();
     match letters.next() {
@@ -364,6 +368,9 @@ fn plural_event_label(kind: TimelineEventKind) -> &'static str {
         TimelineEventKind::KafkaDiffers => "Kafka differs",
         TimelineEventKind::Access => "clients are refused",
         TimelineEventKind::Mark => "marks",
+        TimelineEventKind::RecordsDeleted => "deletions of records",
+        TimelineEventKind::ProblemBegan => "problems began",
+        TimelineEventKind::ProblemEnded => "problems ended",
     }
 }
 

@@ -8,9 +8,10 @@
 
 use super::super::headline;
 use super::super::numbers::{
-    UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize,
+    UNKNOWN, format_cluster_time, format_count, format_duration, format_event_time, format_offset,
+    pluralize,
 };
-use super::super::widgets::mark;
+use super::super::widgets::{event_list, mark};
 use kafkarium_command::{CommandDoc, ConsoleCommandOutcome};
 use kafkarium_view::RULE_NAMES;
 use kafkarium_view::{
@@ -380,6 +381,23 @@ pub(crate) fn format_help(commands: &[CommandDoc], about: &str) -> Vec<String> {
         }
         _ => found.iter().map(|doc| format!("{}: {}.", doc.usage, doc.summary)).collect(),
     }
+}
+
+/// The listed events with their time and kind, the oldest first.
+pub(crate) fn describe_events(view: &ClusterView) -> Vec<String> {
+    let Some(list) = view.event_list.as_ref().filter(|list| list.total > 0) else {
+        return vec!["There is no such event.".to_owned()];
+    };
+
+    let mut lines = Vec::new();
+    if list.is_truncated {
+        lines.push("Older events are no longer kept.".to_owned());
+    }
+    for event in list.rows.iter().rev() {
+        let text = event_list::describe(view, event) + &event_list::describe_end(event);
+        lines.push(format!("{}, {}: {text}.", format_event_time(view, event), event.kind.label()));
+    }
+    lines
 }
 
 /// The result of an SQL query: each value with the name of its column.

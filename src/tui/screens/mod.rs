@@ -16,6 +16,7 @@ pub(crate) mod application;
 pub(crate) mod broker;
 pub(crate) mod cluster;
 pub mod error_pages;
+pub(crate) mod events;
 pub(crate) mod faults;
 pub mod groups;
 pub mod learn;
@@ -148,6 +149,7 @@ impl Model {
             (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
             (_, Some(screen)) if screen.detail.is_expanded => &records::RECORD_SPEC,
             (_, Some(_)) => &records::SPEC,
+            _ if self.event_list_page().is_some() => &events::SPEC,
             _ if self.application_page().is_some() => &application::SPEC,
             _ if self.screen == Screen::Cluster && self.cluster.broker_page.is_some() => {
                 &broker::SPEC

@@ -25,9 +25,9 @@ use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line
 use kafkarium_view::FaultPrompt;
 use kafkarium_view::write_recording_file;
 use kafkarium_view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, DeleteCommandPreview, ExplanationSubject,
-    GroupsViewParameters, LessonState, PartitionName, SqlQueryState, SubmittedCommandId,
-    ViewChangeLevel, ViewRequest,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, DeleteCommandPreview, EventListRequest,
+    ExplanationSubject, GroupsViewParameters, LessonState, PartitionName, SqlQueryState,
+    SubmittedCommandId, ViewChangeLevel, ViewRequest,
 };
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -509,6 +509,16 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                     view.groups.as_ref().map(sentences::describe_groups).unwrap_or_default()
                 };
                 self.print_view(&ViewRequest { groups, ..plain }, describe)
+            }
+            "events" => {
+                let lesson = &self.backend.view(&plain).lesson;
+                let event_list = Some(EventListRequest {
+                    filter: rest.trim_matches(['\'', '"']).to_owned(),
+                    row_count: usize::MAX,
+                    conceals_causes: lesson.as_ref().is_some_and(|one| one.conceals_cause()),
+                    ..EventListRequest::default()
+                });
+                self.print_view(&ViewRequest { event_list, ..plain }, sentences::describe_events)
             }
             "why" => {
                 // Without an argument: the subject of the headline.

@@ -31,10 +31,13 @@ pub(crate) fn open_explanation(model: &mut Model) -> Vec<Cmd> {
         .cluster
         .event
         .and_then(|id| model.view.timeline.events.iter().find(|event| event.id == id));
-    let about = match event.map(|event| (event.partition.clone(), event.broker)) {
-        Some((Some(partition), _)) => ExplanationSubject::Partition(partition),
-        Some((None, Some(broker))) => ExplanationSubject::Broker(broker),
-        _ => model.subject_to_explain(),
+    let about = match event {
+        Some(event) => match (&event.partition, event.broker) {
+            (Some(partition), _) => ExplanationSubject::Partition(partition.clone()),
+            (None, Some(broker)) => ExplanationSubject::Broker(broker),
+            (None, None) => ExplanationSubject::Event(event.id),
+        },
+        None => model.subject_to_explain(),
     };
     model.overlays.push(Dialog::Explain(about, 0));
     Vec::new()

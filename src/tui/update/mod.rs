@@ -69,7 +69,11 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             model.keep_selection_in_view();
             partition::on_view(model)
         }
-        Msg::View(view) => cluster_updates::on_view(model, view),
+        Msg::View(view) => {
+            let cmds = cluster_updates::on_view(model, view);
+            crate::screens::events::sync_with_view(model);
+            cmds
+        }
         Msg::Reply(reply) => {
             access::on_command_reply(model, &reply.line);
             cluster_updates::on_command_reply(model, reply)
@@ -205,6 +209,7 @@ fn on_cluster_switched(model: &mut Model) {
     for &screen in Screen::ALL {
         (screen.spec().on_cluster_change)(model);
     }
+    model.cluster.event_list = None;
     model.toasts.clear();
     model.filter_input = None;
     model.pending_confirm = None;
@@ -456,6 +461,7 @@ fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cm
         ConsoleOnlyCommand::SelectedPartitionRecords { offset } => {
             return partition::print_records(model, offset);
         }
+        ConsoleOnlyCommand::Events(filter) => return crate::screens::events::open(model, &filter),
         ConsoleOnlyCommand::Sql(sql) if sql.is_empty() => {
             return query::open_topic_query(model, "");
         }

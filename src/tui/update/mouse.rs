@@ -13,7 +13,7 @@ use crate::model::{ClusterPane, Model};
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
 use crate::regions::{Regions, Target};
-use crate::screens::{MouseClick, MouseWheel};
+use crate::screens::{self, MouseClick, MouseWheel};
 use crate::widgets::event_list;
 use crate::widgets::timeline::{TimeAxis, TimelineArea};
 use ratatui::layout::Position;
@@ -224,6 +224,11 @@ fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
 
     let TimelineArea { whole, events, .. } = model.timeline_area(&view, frame);
     if whole.contains(Position { x, y }) {
+        let axis = TimeAxis::new(frame.timeline, &model.view);
+        if y == whole.y && x < axis.x {
+            return press_key(model, screens::events::OPEN_KEY);
+        }
+
         model.cluster.pane = ClusterPane::Timeline;
         if y >= events.y {
             let lines = event_list::lines(&view, events, model.cluster.event);
@@ -232,7 +237,6 @@ fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
                 .map_or_else(Vec::new, |(_, line)| super::time::show_event(model, line.newest()));
         }
 
-        let axis = TimeAxis::new(frame.timeline, &model.view);
         if x < axis.x {
             return Vec::new();
         }

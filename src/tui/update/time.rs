@@ -338,7 +338,7 @@ pub(super) fn on_tick(model: &mut Model) {
 }
 
 /// Selects an event, and shows its time if the cluster is recorded or can be rewound.
-pub(super) fn show_event(model: &mut Model, event: &TimelineEvent) -> Vec<Cmd> {
+pub(crate) fn show_event(model: &mut Model, event: &TimelineEvent) -> Vec<Cmd> {
     let can = model.view.host.can;
     if can.recall {
         seek_to(model, event.at_ms + SETTLE_MS);

@@ -105,23 +105,7 @@ impl<'a> EventLine<'a> {
         let dim = theme.fg(ColorRole::Dim);
         let time = styled(format!("{}  ", format_event_time(view, event)), dim);
 
-        let mut notes = String::new();
-        // The end of a start would read as a crash.
-        if let Some(until_ms) = event.until_ms
-            && event.kind != TimelineEventKind::BrokerStarting
-        {
-            notes = match event.since_ms {
-                // Only bounds of its start and its end are known.
-                Some(since_ms) => format!(
-                    " (ended within {})",
-                    format_duration(until_ms.saturating_sub(since_ms))
-                ),
-                None => format!(
-                    " (ended after {})",
-                    format_duration(until_ms.saturating_sub(event.at_ms))
-                ),
-            };
-        }
+        let mut notes = describe_end(event);
         if is_selected {
             notes += &match view.at_ms.checked_sub(event.at_ms) {
                 Some(ago_ms) => format!("  {} ago", format_duration(ago_ms)),
@@ -153,7 +137,7 @@ fn is_of_process(kind: TimelineEventKind) -> bool {
 }
 
 /// The text of an event. Those that name a node only by its id get the missing words.
-fn describe(view: &ClusterView, event: &TimelineEvent) -> String {
+pub(crate) fn describe(view: &ClusterView, event: &TimelineEvent) -> String {
     let Some(id) = event.broker else { return event.text.clone() };
     let node = view.node_name(id);
     match event.kind {
@@ -166,6 +150,22 @@ fn describe(view: &ClusterView, event: &TimelineEvent) -> String {
                 Some(rest) => format!("{node} {rest}"),
                 None => event.text.clone(),
             }
+        }
+    }
+}
+
+/// ` (ended after 873 ms)`; empty if an event has not ended.
+pub(crate) fn describe_end(event: &TimelineEvent) -> String {
+    match (event.since_ms, event.until_ms) {
+        (_, None) => String::new(),
+        // The end of a start would read as a crash.
+        _ if event.kind == TimelineEventKind::BrokerStarting => String::new(),
+        // Only bounds of its start and its end are known.
+        (Some(since_ms), Some(until_ms)) => {
+            format!(" (ended within {})", format_duration(until_ms.saturating_sub(since_ms)))
+        }
+        (None, Some(until_ms)) => {
+            format!(" (ended after {})", format_duration(until_ms.saturating_sub(event.at_ms)))
         }
     }
 }
@@ -232,6 +232,12 @@ fn is_outdated(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
         // Each report of a loss has the total so far.
         TimelineEventKind::RecordsLost => of_same_kind
             .any(|other| (&other.partition, other.cause) == (&event.partition, event.cause)),
+        // The line of its end has its text and its duration.
+        TimelineEventKind::ProblemBegan => later.iter().any(|line| {
+            line.events.iter().any(|other| {
+                other.kind == TimelineEventKind::ProblemEnded && other.cause == Some(event.id)
+            })
+        }),
         // Without a majority, a voter becomes a candidate again and again.
         TimelineEventKind::CandidateStands => {
             of_same_kind.any(|other| other.broker == event.broker)
@@ -346,7 +352,11 @@ fn claim_beside_outage(event: &TimelineEvent, outage: &TimelineEvent) -> Option<
     use TimelineEventKind as Kind;
     match event.kind {
         _ if event.at_ms > outage.at_ms + EFFECT_DELAY_MAX_MS => None,
-        Kind::TopicChanged | Kind::ConfigChanged | Kind::Mark if event.at_ms > outage.at_ms => None,
+        Kind::TopicChanged | Kind::ConfigChanged | Kind::RecordsDeleted | Kind::Mark
+            if event.at_ms > outage.at_ms =>
+        {
+            None
+        }
         Kind::RuleBroken | Kind::RecordsLost => None,
         Kind::IsrShrunk | Kind::IsrExpanded => Some(0),
         Kind::LeaderElected | Kind::LeaderLost => Some(2),

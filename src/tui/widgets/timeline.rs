@@ -3,7 +3,7 @@
 //! it.
 //!
 //! ```text
-//! Timeline ───── { } event  Space pause ─ −60 s ──────────────────✕┴─┃ now
+//! Timeline ─ A all  { } event  Space pause ─ −60 s ───────────────✕┴─┃ now
 //! 12:04:29.1  kill −9 broker 2
 //! 12:04:29.7  the controller fenced broker 2
 //! ```
@@ -18,6 +18,7 @@ use crate::key_binding::{KeyBindingRequirement, pause_key_hint};
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_bytes, format_count, format_round_duration, pluralize};
 use crate::pen::{Pen, longest_fitting, styled, styled_width, width};
+use crate::screens::events::OPEN_KEY;
 use crate::theme::ColorRole;
 use kafkarium_view::{ClusterView, TimeColumns, ViewTimeMode};
 use ratatui::layout::Rect;
@@ -205,6 +206,7 @@ fn draw_title(
     let is_recalled = view.host.can.recall && matches!(view.clock, ViewTimeMode::Rewound { .. });
     let space = if is_recalled { "play" } else { pause_key_hint(view) };
     let keys = [
+        (OPEN_KEY, "all", KeyBindingRequirement::Nothing, view.event_list.is_none()),
         ("{ }", "event", KeyBindingRequirement::Nothing, true),
         ("Space", space, KeyBindingRequirement::Pause, true),
         ("- =", "speed", KeyBindingRequirement::Slow, !is_recalled),
@@ -217,7 +219,7 @@ fn draw_title(
 
     // A timeline of one row belongs to a screen with keys of its own.
     if frame.width == WidthBreakpoint::Narrow || area.height == 1 {
-        keys.clear();
+        keys.retain(|(key, _)| *key == OPEN_KEY);
     }
     let start = area.x + styled_width(&title) + 3;
     while !keys.is_empty() && start + pen.keys_width(&keys) >= end {

@@ -2,6 +2,7 @@
 //! that misbehave.
 
 mod accounts;
+mod changes;
 mod clients;
 mod console;
 

@@ -13,6 +13,7 @@ mod controllers;
 mod course;
 mod dashboard;
 mod end_to_end;
+mod events;
 mod failover;
 mod faults;
 mod first_jobs;

@@ -9,8 +9,8 @@
 use crate::client_errors::{ResponseError, response_errors};
 pub use crate::client_identity::ConnectionIdentity;
 use kafka_protocol::messages::{
-    ApiVersionsRequest, FetchRequest, ProduceRequest, ProduceResponse, PushTelemetryRequest,
-    ShareFetchResponse,
+    ApiVersionsRequest, DeleteRecordsResponse, FetchRequest, ProduceRequest, ProduceResponse,
+    PushTelemetryRequest, ShareFetchResponse,
 };
 use kafkarium_base::time::Instant;
 use kafkarium_command::Acks;
@@ -24,6 +24,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyTopic};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
+use kafkarium_view::DEMO_RETENTION_CLIENT_ID;
 use kafkarium_view::accounts::{ErrorTotal, WriteTotals};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -109,6 +110,38 @@ pub struct ResponseContext<'a> {
     pub repeated: &'a [PartitionId],
 }
 
+/// A client has deleted the first records of a partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordDeletion {
+    pub partition: PartitionId,
+    pub topic: Arc<str>,
+    /// The new log start offset.
+    pub log_start: i64,
+    pub at: Instant,
+}
+
+/// The partitions in which a request has deleted records.
+fn find_deletions(
+    response: &DeleteRecordsResponse,
+    cx: ResponseContext<'_>,
+) -> Vec<RecordDeletion> {
+    let mut deletions = Vec::new();
+    for topic in &response.topics {
+        let Some(id) = cx.image.topic_ids.get(topic.name.as_str()) else { continue };
+        let name: Arc<str> = topic.name.as_str().into();
+
+        let results =
+            topic.partitions.iter().filter(|one| one.error_code == 0 && one.low_watermark > 0);
+        deletions.extend(results.map(|result| RecordDeletion {
+            partition: PartitionId::new(*id, result.partition_index),
+            topic: Arc::clone(&name),
+            log_start: result.low_watermark,
+            at: cx.now,
+        }));
+    }
+    deletions
+}
+
 /// What a host has to do after a response.
 #[derive(Debug, Default)]
 pub struct CountedResponse {
@@ -116,6 +149,8 @@ pub struct CountedResponse {
     pub errors: Vec<ResponseError>,
     /// It is the first of its connection that concerns a producer's account.
     pub is_first_write: bool,
+    /// What it confirms as deleted, for the observer.
+    pub deletions: Vec<RecordDeletion>,
 }
 
 /// The changes of a connection since the last report.
@@ -280,9 +315,19 @@ impl ClientTrafficCounters {
         response: Option<&Response>,
         cx: ResponseContext<'_>,
     ) -> CountedResponse {
-        let Some(counters) = self.connections.get_mut(&connection) else {
-            return CountedResponse::default();
+        // The commands on a simulated cluster have no counters.
+        let counters = self.connections.get_mut(&connection);
+        let client_id = counters.as_ref().map(|counters| &*counters.identity.client_id);
+        let deletions = match response {
+            Some(Response::DeleteRecords(body)) if client_id != Some(DEMO_RETENTION_CLIENT_ID) => {
+                find_deletions(body, cx)
+            }
+            _ => Vec::new(),
         };
+        let Some(counters) = counters else {
+            return CountedResponse { deletions, ..CountedResponse::default() };
+        };
+
         let throttle_ms = response.map_or(0, Response::throttled_ms);
         counters.throttle_ms = counters.throttle_ms.max(throttle_ms);
 
@@ -307,7 +352,7 @@ impl ClientTrafficCounters {
         if has_transferred || has_writes || throttle_ms > 0 {
             self.changed.insert(connection);
         }
-        CountedResponse { errors, is_first_write }
+        CountedResponse { errors, is_first_write, deletions }
     }
 
     /// Handles the end of a connection. Returns its last changes, which the host has to keep.

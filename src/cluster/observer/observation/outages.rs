@@ -1,8 +1,9 @@
 //! The outages of users' partitions: the times in which one would acknowledge no write with
 //! `acks=all`. An outage that is over gets a line on the timeline.
 //!
-//! Invariants: partitions with the same cause share a line. Only partitions in an outage, those
-//! that share its cause, and those of the last [`PAST_LINES_MAX`] lines are kept.
+//! Invariants: outages share a line if they have the same cause, and end together. Only partitions
+//! in an outage, those that wait for their line, and those of the last [`PAST_LINES_MAX`] lines are
+//! kept.
 //!
 //! Not here: what keeps a partition from acknowledging (`partitions/write_obstacle`), and the
 //! outages of brokers (`brokers/broker`).
@@ -127,6 +128,8 @@ struct EndedOutage {
     name: PartitionName,
     at_ms: u64,
     duration_ms: u64,
+    reason: Option<OutageReason>,
+    faults: Vec<CausalEventId>,
 }
 
 /// The outages of one cause, until the last of them has its line.
@@ -135,12 +138,6 @@ struct SharedLine {
     ongoing_count: usize,
     /// Those that are over, and are in no line yet.
     unreported: Vec<EndedOutage>,
-    /// The partitions of all that are over, and the longest time in milliseconds.
-    partitions: OutageReasons,
-    longest_ms: u64,
-    faults: Vec<CausalEventId>,
-    /// The entry with those that have ended earlier. The next one replaces it.
-    entry: Option<u64>,
 }
 
 /// The outages that last, and those that wait for their line.
@@ -209,10 +206,9 @@ impl ObservedOutages {
         let duration_ms = at_ms.saturating_sub(outage.since_ms);
         self.longest.record(id.topic, duration_ms);
         if duration_ms >= REPORTED_FROM_MS {
-            line.partitions.insert(id, outage.longest_reason(at_ms).map(|(_, reason)| reason));
-            line.longest_ms = line.longest_ms.max(duration_ms);
-            add_distinct(&mut line.faults, &outage.faults);
-            line.unreported.push(EndedOutage { id, name: outage.name, at_ms, duration_ms });
+            let reason = outage.longest_reason(at_ms).map(|(_, reason)| reason);
+            let WriteOutage { name, faults, .. } = outage;
+            line.unreported.push(EndedOutage { id, name, at_ms, duration_ms, reason, faults });
         }
 
         if line.ongoing_count == 0 {
@@ -233,54 +229,80 @@ impl ObservedOutages {
 }
 
 impl SharedLine {
-    /// Adds the line of all outages that are over, if one of them is new.
+    /// Adds the lines of the outages that are over.
     fn report(
         &mut self,
         cause: Option<CausalEventId>,
         events: &mut EventRing,
         past: &mut PastOutages,
     ) {
-        let mut singles = Vec::new();
-        for EndedOutage { id, name, at_ms, duration_ms } in std::mem::take(&mut self.unreported) {
-            let duration = format_duration_compact(duration_ms);
-            singles.push(NewClusterEvent {
-                event: events.allocate_host_event_id(),
-                cause,
-                at_ms,
-                kind: TimelineEventKind::WritesUnavailable,
-                text: format!("{name} accepted no writes with acks=all for {duration}"),
-                broker: None,
-                partition: Some((id, name)),
-                is_ongoing: false,
-            });
-        }
-        let Some(last) = singles.iter().max_by_key(|single| single.at_ms) else { return };
+        let mut ended = std::mem::take(&mut self.unreported);
+        ended.sort_by_key(|outage| outage.at_ms);
 
-        let longest = format_duration_compact(self.longest_ms);
-        let (text, partition) = match (&last.partition, self.partitions.len()) {
-            (Some((_, name)), 1) => (
-                format!("{name} accepted no writes with acks=all for {longest}"),
-                last.partition.clone(),
-            ),
-            (_, count) => (
-                format!("{count} partitions accepted no writes with acks=all for up to {longest}"),
-                None,
-            ),
-        };
-        let summary = NewClusterEvent { text, partition, ..last.clone() };
-        let entry = events.add_summary(summary, &singles, self.faults.clone(), self.entry);
+        // An observer that nobody watches learns of many ends at once.
+        let mut rest = &ended[..];
+        while let Some(first) = rest.first() {
+            let count = rest.partition_point(|one| one.at_ms <= first.at_ms + SHARED_LINE_WAIT_MS);
+            let (together, later) = rest.split_at(count);
+            rest = later;
 
-        let replaced = self.entry.replace(entry);
-        let past = Arc::make_mut(past);
-        past.retain(|line| Some(line.entry) != replaced);
-        if past.len() == PAST_LINES_MAX {
-            past.remove(0);
+            let past = Arc::make_mut(past);
+            if past.len() == PAST_LINES_MAX {
+                past.remove(0);
+            }
+            past.extend(add_line(together, cause, events));
         }
-        past.push(PastOutageLine {
-            entry,
-            until_ms: last.at_ms,
-            faults: self.faults.clone(),
-            partitions: Arc::new(self.partitions.clone()),
+    }
+}
+
+/// Adds the line of outages that have ended together, the earliest first. `None` if there are none.
+fn add_line(
+    outages: &[EndedOutage],
+    cause: Option<CausalEventId>,
+    events: &mut EventRing,
+) -> Option<PastOutageLine> {
+    let mut singles = Vec::new();
+    let mut faults = Vec::new();
+    for outage in outages {
+        let duration = format_duration_compact(outage.duration_ms);
+        let text = format!("{} accepted no writes with acks=all for {duration}", outage.name);
+        let kind = TimelineEventKind::WritesUnavailable;
+        singles.push(NewClusterEvent {
+            cause,
+            partition: Some((outage.id, outage.name.clone())),
+            ..NewClusterEvent::of_observer(events, outage.at_ms, kind, text)
         });
+        add_distinct(&mut faults, &outage.faults);
+    }
+
+    let partitions = OutageReasons::from_iter(outages.iter().map(|one| (one.id, one.reason)));
+    let longest = outages.iter().max_by_key(|outage| outage.duration_ms)?;
+    let duration = format_duration_compact(longest.duration_ms);
+    let mut summary = singles.last()?.clone();
+    summary.text = match partitions.len() {
+        1 => format!("{} accepted no writes with acks=all for {duration}", longest.name),
+        _ => {
+            summary.partition = None;
+            let subject =
+                describe_partitions(partitions.len(), outages.iter().map(|one| &one.name));
+            format!("{subject} accepted no writes with acks=all for up to {duration}")
+        }
+    };
+
+    let until_ms = summary.at_ms;
+    let entry = events.add_summary(summary, &singles, faults.clone());
+    Some(PastOutageLine { entry, until_ms, faults, partitions: Arc::new(partitions) })
+}
+
+/// `6 partitions`, with the topic if all of them are in one: `2 partitions of pay`.
+pub(super) fn describe_partitions<'a>(
+    count: usize,
+    mut names: impl Iterator<Item = &'a PartitionName>,
+) -> String {
+    match names.next() {
+        Some(first) if names.all(|name| name.topic == first.topic) => {
+            format!("{count} partitions of {}", first.topic)
+        }
+        _ => format!("{count} partitions"),
     }
 }

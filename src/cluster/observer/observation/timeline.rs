@@ -7,6 +7,7 @@
 //! Not here: the storage and the texts of events (`events`).
 
 use super::event_ring::{ClusterEvent, EventRing, NewClusterEvent};
+use super::events::findings::DerivedEventState;
 use crate::chart_history::ChartHistory;
 use crate::meter::TimeSeriesRing;
 use kafkarium_engine::observe::CausalEventId;
@@ -46,6 +47,7 @@ pub(crate) struct ObservedTimeline {
     /// Bytes a second from producers; records a second in an attached cluster.
     bytes_in: TimeSeriesRing<u64>,
     charts: ChartHistory,
+    pub(super) derived: DerivedEventState,
 }
 
 impl Default for ObservedTimeline {
@@ -57,6 +59,7 @@ impl Default for ObservedTimeline {
             stalls: TimeSeriesRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
             bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
             charts: ChartHistory::default(),
+            derived: DerivedEventState::default(),
         }
     }
 }
@@ -71,7 +74,8 @@ impl ObservedTimeline {
         bytes_in: TimeSeriesRing<u64>,
         charts: ChartHistory,
     ) -> ObservedTimeline {
-        ObservedTimeline { time, wall_clock, events, stalls, bytes_in, charts }
+        let derived = DerivedEventState::default();
+        ObservedTimeline { time, wall_clock, events, stalls, bytes_in, charts, derived }
     }
 
     /// A copy without the history.
@@ -83,6 +87,7 @@ impl ObservedTimeline {
             stalls: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
             bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
             charts: ChartHistory::default(),
+            derived: DerivedEventState::default(),
         }
     }
 

@@ -102,6 +102,10 @@ impl Observer {
             wire: None,
             pipelines: request.pipelines.map(|samples| Box::new(clients.pipeline_graph(samples))),
             application: None,
+            event_list: request.event_list.as_ref().map(|request| {
+                let name_of = |id| self.brokers.name_of(id);
+                Box::new(self.timeline.events().list(time.at_ms, request, name_of))
+            }),
             quorum: request.quorum.then(|| Box::new(QuorumReader::new(self).quorum_view())),
             partition: request.partition.as_ref().and_then(|name| {
                 let id = self.partitions.by_name(&name.topic, name.partition)?.id;

@@ -187,10 +187,11 @@ pub(crate) fn is_shared_client_id(client_id: &str) -> bool {
 }
 
 /// Whether a client only observes: the console, or the consumer that reads a load's records for the
-/// ledger.
+/// ledger. The demo's retention is no application either.
 pub(crate) fn is_observer_client(client_id: &str) -> bool {
     client_id == "kafkarium"
         || client_id == kafkarium_view::CONSOLE_CLIENT_ID
+        || client_id == kafkarium_view::DEMO_RETENTION_CLIENT_ID
         || (client_id.starts_with("kafkarium-") && client_id.ends_with("-reader"))
 }
 

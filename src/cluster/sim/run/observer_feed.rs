@@ -56,6 +56,7 @@ impl SimObserver {
     /// Starts to observe a cluster, which then records its events.
     pub(crate) fn new(world: &mut World) -> SimObserver {
         world.observed_events = Some(Vec::new());
+        world.observed_deletions = Some(Vec::new());
         world.enable_ack_audit();
         world.wire = Some(MessageCaptureRing::default());
 
@@ -93,6 +94,9 @@ impl SimObserver {
     /// snapshots if those are due.
     pub(crate) fn process_new_events(&mut self, world: &mut World) {
         let events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
+        if let Some(deletions) = world.observed_deletions.as_mut().filter(|new| !new.is_empty()) {
+            self.observer.record_deletions(std::mem::take(deletions));
+        }
         let is_due = world.now >= self.next_snapshot;
         let has_new_faults = world.faults.revision() != self.fault_revision;
         if events.is_empty() && !is_due && !has_new_faults && !self.has_process_changed(world) {

@@ -46,6 +46,7 @@ use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_faults::{
     BrokerExit, DiskFault, Fault, FaultEdit, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable,
 };
+use kafkarium_observer::client_counters::RecordDeletion;
 use kafkarium_observer::observation::OutageTimes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId};
@@ -215,6 +216,8 @@ pub struct World {
     last_admin_request: u64,
     /// Events that the observer has not processed yet; `None` without an observer.
     pub observed_events: Option<Vec<BrokerEvent>>,
+    /// The same for the records that clients have deleted.
+    pub observed_deletions: Option<Vec<RecordDeletion>>,
     /// The outages that the observer has measured, for conditions; `None` without an observer.
     pub observed_outages: Option<OutageTimes>,
     /// The last high watermark of each partition and leader epoch since the observer's last
@@ -283,6 +286,7 @@ impl World {
             storm_at: None,
             last_admin_request: 0,
             observed_events: None,
+            observed_deletions: None,
             observed_outages: None,
             observed_commits: BTreeMap::new(),
             committed_events: CommittedEventFilter::default(),

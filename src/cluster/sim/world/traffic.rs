@@ -99,8 +99,12 @@ impl World {
         let image = running.metadata_image();
         let now = self.now;
         let cx = ResponseContext { broker, image, now, wall_ms: wall_time(now).0, repeated };
-        for error in self.traffic.counters.on_response(key, response, cx).errors {
+        let counted = self.traffic.counters.on_response(key, response, cx);
+        for error in counted.errors {
             self.traffic.errors.record(error, now);
+        }
+        if let Some(observed) = &mut self.observed_deletions {
+            observed.extend(counted.deletions);
         }
     }
 

@@ -69,6 +69,8 @@ pub struct ClusterScreen {
     pub broker_page: Option<crate::screens::broker::BrokerPage>,
     /// The page of a client's application replaces it (`↵`).
     pub application_page: Option<crate::screens::application::ApplicationPage>,
+    /// The list of all events replaces it (`A`).
+    pub event_list: Option<crate::screens::events::EventListPage>,
     /// The scene replaces the table (`v`).
     pub shows_scene: bool,
     /// How many layers the scene has (`L`).
@@ -106,6 +108,7 @@ impl Default for ClusterScreen {
             shows_internal: false,
             broker_page: None,
             application_page: None,
+            event_list: None,
             shows_scene: false,
             scene_layers: 0,
             window_ms: WINDOW_MS,
@@ -121,14 +124,15 @@ impl Default for ClusterScreen {
 }
 
 impl ClusterScreen {
-    /// Whether the page of a broker or of an application replaces the screen.
+    /// Whether the page of a broker, of an application or of the events replaces the screen.
     pub(crate) fn has_page(&self) -> bool {
-        self.broker_page.is_some() || self.application_page.is_some()
+        self.broker_page.is_some() || self.application_page.is_some() || self.event_list.is_some()
     }
 
     pub(crate) fn close_page(&mut self) {
         self.broker_page = None;
         self.application_page = None;
+        self.event_list = None;
     }
 
     /// The selected row among the clients, while its pane gets the keys.

@@ -108,23 +108,33 @@ pub(crate) fn describe_record(
 
 /// The text for a setting that gets a value, or returns to its default. Secrets are hidden.
 fn describe_config_change(resource: &ConfigResource, key: &str, value: Option<&str>) -> String {
-    let owner = match resource {
+    let owner = describe_config_owner(resource);
+    match value {
+        Some(value) => format!("{owner}: {key} = {}", describe_config_value(resource, key, value)),
+        None => format!("{owner}: {key} back to its default"),
+    }
+}
+
+/// `topic orders`.
+pub(super) fn describe_config_owner(resource: &ConfigResource) -> String {
+    match resource {
         ConfigResource::Cluster => "cluster".to_owned(),
         ConfigResource::Broker(broker) => format!("broker {broker}"),
         ConfigResource::Topic(name) => format!("topic {name}"),
         ConfigResource::Group(name) => format!("group {name}"),
         ConfigResource::ClientMetrics(name) => format!("client metrics {name}"),
-    };
-
-    let is_of_broker = matches!(resource, ConfigResource::Cluster | ConfigResource::Broker(_));
-    match value {
-        // Such a record was written before secrets were kept out of the metadata.
-        Some(_) if is_of_broker && secrets::is_secret(key) => {
-            format!("{owner}: {key} = {}", secrets::HIDDEN_VALUE)
-        }
-        Some(value) => format!("{owner}: {key} = {value}"),
-        None => format!("{owner}: {key} back to its default"),
     }
+}
+
+/// The value of a setting, unless it is a secret. Metadata that was written before secrets were
+/// kept out of it can have one.
+pub(super) fn describe_config_value<'a>(
+    resource: &ConfigResource,
+    key: &str,
+    value: &'a str,
+) -> &'a str {
+    let is_of_broker = matches!(resource, ConfigResource::Cluster | ConfigResource::Broker(_));
+    if is_of_broker && secrets::is_secret(key) { secrets::HIDDEN_VALUE } else { value }
 }
 
 fn describe_partition_state(state: &PartitionState) -> String {

@@ -60,6 +60,8 @@ impl Explainer<'_> {
                 TimelineEventKind::GroupRebalances
                     | TimelineEventKind::GroupStable
                     | TimelineEventKind::Throttled
+                    | TimelineEventKind::RecordsDeleted
+                    | TimelineEventKind::ProblemBegan
             );
 
         match (entry.kind, entry.broker) {

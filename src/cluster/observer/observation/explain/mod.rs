@@ -19,6 +19,7 @@ mod partitions;
 mod pipelines;
 mod quorum;
 mod racks;
+mod single_event;
 
 use super::Observer;
 use super::partition::ObservedPartition;
@@ -157,6 +158,7 @@ impl<'a> Explainer<'a> {
         let mut explanation = self.explain_subject(about)?;
         explanation.steps.extend(self.rack_steps(about));
         explanation.steps.extend(self.finding_steps(about));
+        explanation.steps.extend(self.finding_duration_step(about));
         explanation.steps.extend(self.kafka_difference_step(about));
         explanation.steps.extend(self.dedicated_controllers_step());
         explanation.steps.extend(self.client_effect_steps(about, &explanation));
@@ -185,6 +187,7 @@ impl<'a> Explainer<'a> {
                 self.diagnoser.all_diagnoses().iter().find(|one| one.cause == *cause)?,
             ),
             ExplanationSubject::ClientError(key) => self.explain_client_errors(key)?,
+            ExplanationSubject::Event(id) => self.explain_event(*id)?,
             ExplanationSubject::Clock => self.explain_paused_clock(),
             ExplanationSubject::Transaction(id) => self.explain_transaction(id)?,
         })

@@ -1,7 +1,7 @@
 //! Adds to an explanation for how long a fault has stopped the writes with `acks=all`, and why.
 
 use super::super::event_ring::ClusterEvent;
-use super::super::outages::{OutageReason, REPORTED_FROM_MS, WriteOutage};
+use super::super::outages::{OutageReason, REPORTED_FROM_MS, WriteOutage, describe_partitions};
 use super::super::partition::ObservedPartition;
 use super::{Explainer, RECENT_MS};
 use kafkarium_base::format::{capitalize, format_duration_compact};
@@ -71,7 +71,7 @@ impl Explainer<'_> {
         explanation
     }
 
-    fn past_outage_step(&self, entry: &ClusterEvent) -> CausalExplanationStep {
+    pub(super) fn past_outage_step(&self, entry: &ClusterEvent) -> CausalExplanationStep {
         let mut step = self.event_step(entry);
         if let Some(line) = self.outages.past().iter().find(|line| line.entry == entry.id) {
             step.text += &describe_reasons(line.partitions.values().copied(), Tense::Past);
@@ -89,9 +89,10 @@ impl Explainer<'_> {
         let duration = format_duration_compact(duration_ms);
         let text = match outages.len() {
             1 => format!("{} has accepted no writes with acks=all for {duration}.", longest.name),
-            count => format!(
-                "{count} partitions have accepted no writes with acks=all for up to {duration}."
-            ),
+            count => {
+                let subject = describe_partitions(count, outages.iter().map(|one| &one.name));
+                format!("{subject} have accepted no writes with acks=all for up to {duration}.")
+            }
         };
         let reasons = describe_reasons(outages.iter().map(|outage| outage.reason), Tense::Present);
         Some(self.present_step(TimelineEventKind::WritesUnavailable, text + &reasons))

@@ -39,6 +39,7 @@ impl Observer {
                 rules::check_metadata_change(&self.host.setup().cluster, before, newest, &delta);
             self.rules.record_result(result, &mut self.timeline);
         }
+        self.record_metadata_changes(newest, &delta);
         self.metadata.set_image(Arc::clone(newest));
 
         for (id, topic) in &delta.removed_topics {

@@ -251,9 +251,11 @@ impl Observer {
         self.clients.set_load_accounts(accounts);
     }
 
-    /// Adds the present rates, waits and lags to their charts, if that is due. Called after each
-    /// round of snapshots.
+    /// Adds the present rates, waits and lags to their charts, and the events of findings, if that
+    /// is due. Called after each round of snapshots.
     pub fn sample_charts(&mut self) {
+        self.record_finding_changes();
+
         let now_ms = self.timeline.now_ms();
         if !self.timeline.charts().is_sample_due(now_ms) {
             return;

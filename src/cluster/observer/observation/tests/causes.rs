@@ -22,8 +22,8 @@ fn an_outage_is_explained_from_the_kill_to_the_new_leaders_and_isrs() {
     assert_eq!(steps[3..5], ["2 partitions have new leaders.", "ISR of 6 partitions shrank."]);
     assert_eq!(
         steps[5],
-        "6 partitions accepted no writes with acks=all for up to 600 ms. 2 had no leader, and 4 \
-         waited for broker 2, which was still in their ISR."
+        "6 partitions of orders accepted no writes with acks=all for up to 600 ms. 2 had no leader, \
+         and 4 waited for broker 2, which was still in their ISR."
     );
     assert!(steps[6].contains("so none is lost") && steps.len() == 7, "{steps:?}");
 }

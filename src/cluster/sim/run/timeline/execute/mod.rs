@@ -10,6 +10,8 @@
 mod account_tests;
 mod clients;
 #[cfg(test)]
+mod event_tests;
+#[cfg(test)]
 mod failover_tests;
 #[cfg(test)]
 mod failure_tests;

@@ -185,9 +185,9 @@ fn outages_are_the_gaps_in_the_acknowledgements() {
 }
 
 #[test]
-fn an_outage_needs_no_client_and_partitions_with_one_cause_share_a_line() {
+fn an_outage_needs_no_client_and_shares_a_line_with_those_that_end_with_it() {
     let script = "topic create both --assignment 1:2:3 --config min.insync.replicas=2
-        topic create single --assignment 2
+        topic create single --assignment 2,2
         pass 1s
         kill 2
         pass 5s";
@@ -196,10 +196,12 @@ fn an_outage_needs_no_client_and_partitions_with_one_cause_share_a_line() {
     assert!(line.starts_with("both-0 accepted no writes with acks=all for "), "{line}");
 
     run_script_in(&mut timeline, "start 2\npass 1s");
-    let [line] = &outage_lines(&timeline)[..] else { panic!("{:?}", outage_lines(&timeline)) };
+    let lines = outage_lines(&timeline);
+    let [short, long] = &lines[..] else { panic!("{lines:?}") };
+    assert_eq!(short, line);
     assert!(
-        line.starts_with("2 partitions accepted no writes with acks=all for up to 5."),
-        "{line}"
+        long.starts_with("2 partitions of single accepted no writes with acks=all for up to 5."),
+        "{long}"
     );
 }
 

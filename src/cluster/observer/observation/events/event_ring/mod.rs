@@ -7,6 +7,14 @@
 //!
 //! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
 
+mod derived;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use derived::{Derivation, DerivedFrom, FindingSeries};
+
+use derived::drop_repeated_findings;
+use kafkarium_base::format::format_duration_compact;
 use kafkarium_engine::observe::{CausalEventId, EventKind, FencingReason, GroupCoordinatorEvent};
 use kafkarium_faults::Link;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -69,9 +77,9 @@ pub(crate) struct ClusterEvent {
     /// All faults behind an outage. Its cause is the one that has begun it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) faults: Vec<CausalEventId>,
-    /// The id of an earlier entry that it includes.
+    /// What the observer has derived it from, if no broker or host has reported it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    replaces: Option<u64>,
+    derived: Option<DerivedFrom>,
     /// The events that it combines, if they are still kept. A recording has neither them nor the
     /// following fields.
     #[serde(skip)]
@@ -148,6 +156,27 @@ pub(crate) struct NewClusterEvent {
     pub(crate) is_ongoing: bool,
 }
 
+impl NewClusterEvent {
+    /// An event without a cause, a subject and a duration, with a new id of the ring.
+    pub(crate) fn of_observer(
+        ring: &mut EventRing,
+        at_ms: u64,
+        kind: TimelineEventKind,
+        text: String,
+    ) -> NewClusterEvent {
+        NewClusterEvent {
+            event: ring.allocate_host_event_id(),
+            cause: None,
+            at_ms,
+            kind,
+            text,
+            broker: None,
+            partition: None,
+            is_ongoing: false,
+        }
+    }
+}
+
 impl NumberedEvent for ClusterEvent {
     fn number(&self) -> u64 {
         self.id
@@ -163,6 +192,17 @@ impl ClusterEvent {
             internal: self.internal_count,
         };
         let partitions = all_partitions.shortened();
+
+        match &self.derived {
+            Some(DerivedFrom::Finding(series)) if series.times > 1 => {
+                let span = format_duration_compact(self.at_ms.saturating_sub(series.first_ms));
+                return format!("{}, {} times in {span}", self.text, series.times);
+            }
+            Some(DerivedFrom::Deletion { topic }) if n > 1 => {
+                return format!("{topic}: records were deleted in {partitions}");
+            }
+            _ => {}
+        }
 
         match self.kind {
             _ if n == 1 => self.text.clone(),
@@ -197,6 +237,11 @@ impl ClusterEvent {
             },
             _ => format!("{} ×{n}", self.text),
         }
+    }
+
+    /// The text of its first event, without any count.
+    pub(super) fn own_text(&self) -> &str {
+        &self.text
     }
 
     /// Whether it still lasted at a time.
@@ -274,12 +319,6 @@ fn drop_least_important(entries: &mut Vec<&ClusterEvent>, now_ms: u64) -> usize 
     ranked.iter().filter(|(priority, _)| *priority != TimelinePriority::Hidden).count()
 }
 
-/// Removes the entries that another one of them includes.
-fn drop_replaced(entries: &mut Vec<&ClusterEvent>) {
-    let replaced = BTreeSet::from_iter(entries.iter().filter_map(|entry| entry.replaces));
-    entries.retain(|entry| !replaced.contains(&entry.id));
-}
-
 /// Kinds that a user causes by injecting a fault, or by ending one.
 fn is_fault(kind: TimelineEventKind) -> bool {
     use TimelineEventKind as Kind;
@@ -302,8 +341,8 @@ fn is_fault(kind: TimelineEventKind) -> bool {
 /// Kinds that happen to many partitions at once.
 fn is_mergeable(kind: TimelineEventKind) -> bool {
     use TimelineEventKind::{
-        HighWatermarkStalled, IsrExpanded, IsrShrunk, LeaderElected, LeaderLost, TopicChanged,
-        Truncated,
+        HighWatermarkStalled, IsrExpanded, IsrShrunk, LeaderElected, LeaderLost, RecordsDeleted,
+        TopicChanged, Truncated,
     };
     matches!(
         kind,
@@ -314,6 +353,7 @@ fn is_mergeable(kind: TimelineEventKind) -> bool {
             | HighWatermarkStalled
             | Truncated
             | TopicChanged
+            | RecordsDeleted
     )
 }
 
@@ -409,9 +449,13 @@ impl EventRing {
     ) -> u64 {
         self.revision += 1;
         new.cause = self.controller_decision_cause(&new);
-        let partition = new.partition.as_ref().map(|(id, _)| *id);
         let single = self.new_entry(&new, source);
+        self.insert_entry(&new, single)
+    }
 
+    /// Adds the entry of a new event, or combines it with a similar one. Returns the id.
+    fn insert_entry(&mut self, new: &NewClusterEvent, single: ClusterEvent) -> u64 {
+        let partition = new.partition.as_ref().map(|(id, _)| *id);
         let id = match self.find_merge_target(&single) {
             Some(id) => {
                 // An ISR can change twice within one entry, and a log be damaged in two places.
@@ -419,7 +463,8 @@ impl EventRing {
                     new.kind,
                     TimelineEventKind::IsrExpanded | TimelineEventKind::IsrShrunk
                 );
-                let is_repeated = (is_isr_change || single.is_log_damage)
+                let is_deletion = new.kind == TimelineEventKind::RecordsDeleted;
+                let is_repeated = (is_isr_change || is_deletion || single.is_log_damage)
                     && partition.is_some_and(|partition| self.counted.contains(&(id, partition)));
                 self.merge_into(id, single, is_repeated)
             }
@@ -437,17 +482,15 @@ impl EventRing {
         id
     }
 
-    /// Adds an entry whose text sums up these single events, and the entry that it `replaces`.
-    /// Returns its id.
+    /// Adds an entry whose text sums up these single events. Returns its id.
     pub(crate) fn add_summary(
         &mut self,
         summary: NewClusterEvent,
         singles: &[NewClusterEvent],
         faults: Vec<CausalEventId>,
-        replaces: Option<u64>,
     ) -> u64 {
         self.revision += 1;
-        let mut entry = ClusterEvent { faults, replaces, ..self.new_entry(&summary, None) };
+        let mut entry = ClusterEvent { faults, ..self.new_entry(&summary, None) };
 
         if singles.len() <= COMBINED_MAX {
             while self.combined_count + singles.len() > COMBINED_MAX && self.drop_oldest_singles() {
@@ -529,7 +572,7 @@ impl EventRing {
             detail: source.and_then(EventDetail::of_broker_event),
             links: Vec::new(),
             faults: Vec::new(),
-            replaces: None,
+            derived: None,
             combined: Vec::new(),
             last_at_ms: new.at_ms,
             arrival: self.revision,
@@ -637,7 +680,7 @@ impl EventRing {
             let is_same_request = new.kind == TimelineEventKind::TopicChanged
                 && entry.event.broker == new.event.broker
                 && entry.last_at_ms == new.at_ms;
-            (entry.kind, entry.detail) == (new.kind, new.detail)
+            (entry.kind, entry.detail, &entry.derived) == (new.kind, new.detail, &new.derived)
                 && (is_same_repair
                     || is_same_request
                     || is_next_step
@@ -671,7 +714,7 @@ impl EventRing {
         }
     }
 
-    fn end_by_id(&mut self, id: u64, at_ms: u64) {
+    pub(super) fn end_by_id(&mut self, id: u64, at_ms: u64) {
         let Some(entry) = Arc::make_mut(&mut self.ring).by_number_mut(id) else { return };
         if entry.open > 0 {
             self.revision += 1;
@@ -779,10 +822,7 @@ impl EventRing {
     /// came after it.
     pub(crate) fn outages(&self) -> Vec<&ClusterEvent> {
         let all = self.ring.iter().rev().filter(|entry| entry.id <= self.last_id);
-        let mut outages =
-            Vec::from_iter(all.filter(|entry| entry.kind == TimelineEventKind::WritesUnavailable));
-        drop_replaced(&mut outages);
-        outages
+        all.filter(|entry| entry.kind == TimelineEventKind::WritesUnavailable).collect()
     }
 
     /// The entries that had begun at a time and had not ended before it, the oldest first.
@@ -801,11 +841,8 @@ impl EventRing {
     /// returned, and some are reported as missing.
     pub(crate) fn events_after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
         let has_gap = after > self.last_id || self.ring.missed_count_after(after) > 0;
-        (
-            self.ring.events_after(after).map(|one| one.to_timeline_event(now_ms, self)).collect(),
-            self.last_id,
-            has_gap,
-        )
+        let reported = self.ring.events_after(after).filter(|entry| entry.derived.is_none());
+        (reported.map(|one| one.to_timeline_event(now_ms, self)).collect(), self.last_id, has_gap)
     }
 
     /// Makes the ids of an empty ring follow `last_id`.
@@ -859,7 +896,7 @@ impl EventRing {
                     || entry.until_ms.is_some_and(|until| until >= from_ms))
         };
         let mut shown: Vec<&ClusterEvent> = self.ring.iter().filter(is_shown).collect();
-        drop_replaced(&mut shown);
+        drop_repeated_findings(&mut shown);
 
         // What happens to internal partitions has an entry only if it happens to no others.
         let of_users = shown.iter().filter(|entry| entry.count > entry.internal_count);
@@ -884,195 +921,5 @@ impl EventRing {
             stalls: Vec::new(),
             bytes_in: Vec::new(),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use kafkarium_protocol::ids::TopicId;
-    use uuid::Uuid;
-
-    fn partition(number: i32) -> (PartitionId, PartitionName) {
-        (
-            PartitionId::new(TopicId(Uuid::from_u128(9)), number),
-            PartitionName::new("orders", number),
-        )
-    }
-
-    fn new(
-        events: &mut EventRing,
-        at_ms: u64,
-        kind: TimelineEventKind,
-        cause: Option<CausalEventId>,
-        number: Option<i32>,
-    ) -> NewClusterEvent {
-        NewClusterEvent {
-            event: events.allocate_host_event_id(),
-            cause,
-            at_ms,
-            kind,
-            text: format!("{kind:?} {number:?}"),
-            broker: None,
-            partition: number.map(partition),
-            is_ongoing: kind == TimelineEventKind::LeaderLost
-                || kind == TimelineEventKind::BrokerDied,
-        }
-    }
-
-    #[test]
-    fn similar_events_of_one_cause_and_time_merge_and_end_with_the_last() {
-        let mut events = EventRing::default();
-        let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
-        let cause = Some(death.event);
-        events.add_or_merge(death);
-        for number in 0..50 {
-            let lost = new(&mut events, 1_600, TimelineEventKind::LeaderLost, cause, Some(number));
-            events.add_or_merge(lost);
-        }
-        let timeline = events.timeline(2_000, 60_000);
-        assert_eq!(timeline.events.len(), 2);
-        assert_eq!(timeline.events[1].text, "50 partitions have no leader");
-        (0..49).for_each(|number| {
-            events.end_for_partition(TimelineEventKind::LeaderLost, partition(number).0, 3_000)
-        });
-        assert!(events.timeline(3_000, 60_000).events[1].ongoing);
-        events.end_for_partition(TimelineEventKind::LeaderLost, partition(49).0, 3_500);
-        let lost = events.timeline(4_000, 60_000).events[1].clone();
-        assert_eq!((lost.ongoing, lost.until_ms), (false, Some(3_500)));
-    }
-
-    #[test]
-    fn a_full_timeline_drops_hidden_stalls_first_and_faults_last() {
-        use TimelineEventKind::{GroupStable, HighWatermarkStalled, LeaderElected, LinkCut};
-        let mut events = EventRing::default();
-        let mut now_ms = 0;
-        let mut add = |kind, count| {
-            for _ in 0..count {
-                now_ms += 1_000;
-                let event = new(&mut events, now_ms, kind, None, None);
-                events.add_or_merge(event);
-            }
-            let timeline = events.timeline(now_ms, u64::MAX);
-            assert!(timeline.events.len() <= TIMELINE_MAX);
-            (Vec::from_iter(timeline.events.iter().map(|event| event.kind)), timeline.dropped)
-        };
-
-        add(LinkCut, 1);
-        add(LeaderElected, 1);
-        let (kinds, dropped) = add(HighWatermarkStalled, 300);
-        assert_eq!((&kinds[..2], dropped), (&[LinkCut, LeaderElected][..], 0));
-
-        let (kinds, dropped) = add(GroupStable, 300);
-        assert_eq!((&kinds[..2], dropped), (&[LinkCut, GroupStable][..], 102));
-
-        // Many faults do not hide what happens now.
-        add(LinkCut, 300);
-        assert_eq!(add(LeaderElected, 1).0.last(), Some(&LeaderElected));
-    }
-
-    #[test]
-    fn single_events_are_bounded_and_an_older_entry_stands_for_its_own() {
-        let mut events = EventRing::default();
-        let mut elect = |at_ms, count| {
-            for number in 0..count {
-                let elected =
-                    new(&mut events, at_ms, TimelineEventKind::LeaderElected, None, Some(number));
-                events.add_or_merge(elected);
-            }
-            events.single_events().map(ClusterEvent::text).collect::<Vec<_>>()
-        };
-        assert_eq!(elect(1_000, 2), ["LeaderElected Some(0)", "LeaderElected Some(1)"]);
-        let texts = elect(2_000, 9_999);
-        assert_eq!((&texts[0][..], texts.len()), ("2 partitions have new leaders", 1 + 9_999));
-    }
-
-    #[test]
-    fn the_damaged_logs_of_a_broker_are_one_entry_apart_from_other_faults_of_its_disk() {
-        let mut events = EventRing::default();
-        let mut add = |broker, number: Option<i32>| {
-            let fault = new(&mut events, 1_000, TimelineEventKind::DiskFault, None, number);
-            let source = number.map(|number| EventKind::LogDamaged {
-                partition: partition(number).0,
-                from: 0,
-                until: None,
-                is_certain: true,
-                reason: String::new(),
-            });
-            let fault = NewClusterEvent { broker: Some(BrokerId(broker)), ..fault };
-            events.add_with_source(fault, source.as_ref());
-        };
-        add(1, None);
-        (0..53).for_each(|number| add(1, Some(number)));
-        add(2, Some(0));
-
-        let entries = events.timeline(2_000, 60_000).events;
-        assert_eq!(entries.len(), 3);
-        assert_eq!(entries[1].text, "broker 1 may lack records of 53 partitions");
-    }
-
-    #[test]
-    fn events_of_other_causes_or_times_stay_apart() {
-        let mut events = EventRing::default();
-        for (at_ms, number) in [(1_000, 0), (1_400, 1)] {
-            let lost = new(&mut events, at_ms, TimelineEventKind::LeaderLost, None, Some(number));
-            events.add_or_merge(lost);
-        }
-        let other = events.allocate_host_event_id();
-        let lost = new(&mut events, 1_400, TimelineEventKind::LeaderLost, Some(other), Some(2));
-        events.add_or_merge(lost);
-        assert_eq!(events.timeline(2_000, 60_000).events.len(), 3);
-    }
-
-    #[test]
-    fn the_ring_is_bounded_and_forgets_the_oldest_with_its_causes() {
-        let mut events = EventRing::default();
-        let first = new(&mut events, 0, TimelineEventKind::BrokerDied, None, None);
-        let first_event = first.event;
-        events.add_or_merge(first);
-        for at_ms in 0..(EVENTS_MAX as u64) {
-            let mark = new(&mut events, at_ms, TimelineEventKind::Mark, Some(first_event), None);
-            events.add_or_merge(mark);
-        }
-        assert_eq!(events.ring.len(), EVENTS_MAX);
-        assert!(
-            events.entry_or_nearest_cause(first_event).is_err(),
-            "the first entry is reported as evicted"
-        );
-        let timeline = events.timeline(10_000, 60_000);
-        assert_eq!(timeline.events.len() + timeline.dropped as usize, EVENTS_MAX);
-        assert!(events.ongoing.is_empty());
-    }
-
-    #[test]
-    fn a_clone_shares_the_history_and_does_not_see_later_events() {
-        let mut events = EventRing::default();
-        let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
-        let cause = death.event;
-        events.add_or_merge(death);
-        let clone = events.clone();
-        assert!(Arc::ptr_eq(&clone.ring, &events.ring) && Arc::ptr_eq(&clone.links, &events.links));
-        events.end_for_event(cause, 2_000);
-        let until = |events: &EventRing| events.timeline(3_000, 60_000).events[0].until_ms;
-        assert_eq!((until(&clone), until(&events)), (None, Some(2_000)));
-    }
-
-    #[test]
-    fn a_chain_of_causes_passes_through_events_without_an_entry() {
-        let mut events = EventRing::default();
-        let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
-        let cause = death.event;
-        events.add_or_merge(death);
-        let middle = events.allocate_host_event_id();
-        let last = events.allocate_host_event_id();
-        events.link_cause(middle, Some(cause));
-        events.link_cause(last, Some(middle));
-        assert_eq!(
-            events.entry_or_nearest_cause(last).expect("it is kept").expect("it is a fact").kind,
-            TimelineEventKind::BrokerDied
-        );
-        let alone = events.allocate_host_event_id();
-        events.link_cause(alone, None);
-        assert!(events.entry_or_nearest_cause(alone).expect("it is kept").is_none());
     }
 }
