@@ -1,7 +1,6 @@
 //! `group delete-offsets`: a group forgets one topic (KIP-496, and KIP-932 for share groups).
 
-use super::reset::fetch_group_offsets;
-use super::{describe, find_coordinator, to_group_id};
+use super::{GroupOffsets, describe, find_coordinator, to_group_id};
 use crate::{AdminError, Transport, check_change_error, send_change, with_retries};
 use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use kafka_protocol::messages::offset_delete_request::{
@@ -51,13 +50,13 @@ impl<'a> TopicOffsets<'a> {
         let is_share = describe::describe_group(group, coordinator, transport)?.protocol_type
             == SHARE_GROUP_TYPE;
 
-        let offsets = fetch_group_offsets(group, is_share, coordinator, transport)?;
-        let of_topic = offsets.into_keys().filter(|(name, _)| name == topic);
+        let offsets = GroupOffsets::fetch(group, is_share, coordinator, transport)?;
+        let of_topic = offsets.partitions().filter(|(name, _)| name == topic);
         Ok(TopicOffsets {
             group,
             is_share,
             topic,
-            partitions: of_topic.map(|(_, number)| number).collect(),
+            partitions: of_topic.map(|(_, number)| *number).collect(),
         })
     }
 

@@ -10,7 +10,7 @@ use super::description::{
     CONSUMER, GroupDescription, GroupReport, MemberDescription, PartitionProgress,
 };
 use super::{
-    ListedGroup, OffsetsByPartition, fetch_committed, find_coordinator, if_supported, lags,
+    GroupOffsets, ListedGroup, OffsetsByPartition, find_coordinator, if_supported, lags,
     share_groups, to_group_id,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
@@ -22,8 +22,9 @@ use kafka_protocol::messages::{
     StreamsGroupDescribeRequest, streams_group_describe_response as streams,
 };
 use kafkarium_base::groups::{
-    LagWithoutCommit, NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag,
+    LagWithoutCommit, NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE,
 };
+use kafkarium_client::share::progress::ShareProgress;
 use kafkarium_client::{ClientEnvironment, DestinationBroker};
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
@@ -299,7 +300,7 @@ pub(crate) fn describe_many(
                 name: name.clone(),
                 coordinator: *coordinator,
                 description,
-                offsets: GroupOffsets::Committed(offsets),
+                offsets: GroupOffsets::committed(offsets),
             },
             None => with_retries(transport, |transport| CoordinatedGroup::fetch(name, transport))?,
         });
@@ -315,30 +316,6 @@ struct CoordinatedGroup {
     offsets: GroupOffsets,
 }
 
-enum GroupOffsets {
-    Committed(OffsetsByPartition),
-    Share(share_groups::ShareOffsets),
-}
-
-impl GroupOffsets {
-    /// The committed offsets, or the start offsets of a share group.
-    fn by_partition(&self) -> &OffsetsByPartition {
-        match self {
-            GroupOffsets::Committed(offsets) => offsets,
-            GroupOffsets::Share(offsets) => &offsets.starts,
-        }
-    }
-
-    fn lag(&self, at: &(String, i32), ends: &OffsetsByPartition) -> Option<i64> {
-        match self {
-            GroupOffsets::Committed(offsets) => {
-                i64::try_from(lag(*offsets.get(at)?, *ends.get(at)?)).ok()
-            }
-            GroupOffsets::Share(offsets) => offsets.lag(at, ends),
-        }
-    }
-}
-
 /// The ids of the members that read each partition.
 type PartitionReaders = BTreeMap<(String, i32), Vec<String>>;
 
@@ -348,11 +325,10 @@ impl CoordinatedGroup {
         let description = describe_group(name, coordinator, transport)?;
 
         let offsets = if description.lacks_details() {
-            GroupOffsets::Committed(OffsetsByPartition::new())
-        } else if description.protocol_type == SHARE_GROUP_TYPE {
-            GroupOffsets::Share(share_groups::fetch_share_offsets(name, coordinator, transport)?)
+            GroupOffsets::committed(OffsetsByPartition::new())
         } else {
-            GroupOffsets::Committed(fetch_committed(name, coordinator, transport)?)
+            let is_share = description.protocol_type == SHARE_GROUP_TYPE;
+            GroupOffsets::fetch(name, is_share, coordinator, transport)?
         };
         Ok(CoordinatedGroup { name: name.to_owned(), coordinator, description, offsets })
     }
@@ -360,7 +336,7 @@ impl CoordinatedGroup {
     /// The partitions that have an offset or a member.
     fn readers(&self) -> PartitionReaders {
         let mut readers: PartitionReaders =
-            self.offsets.by_partition().keys().map(|at| (at.clone(), Vec::new())).collect();
+            self.offsets.partitions().map(|at| (at.clone(), Vec::new())).collect();
         for member in &self.description.members {
             for at in &member.assigned {
                 readers.entry(at.clone()).or_default().push(member.id.clone());
@@ -372,14 +348,16 @@ impl CoordinatedGroup {
     fn into_report(self, readers: PartitionReaders, ends: &OffsetsByPartition) -> GroupReport {
         let CoordinatedGroup { name, coordinator, description, offsets } = self;
         let partitions = readers.into_iter().map(|(at, member_ids)| PartitionProgress {
-            offset: offsets.by_partition().get(&at).copied(),
+            offset: offsets.by_partition.get(&at).copied(),
             end: ends.get(&at).copied(),
             lag: offsets.lag(&at, ends),
             member_ids,
             topic: at.0,
             partition: at.1,
         });
-        GroupReport { name, coordinator, group: description, partitions: partitions.collect() }
+        let partitions = partitions.collect();
+        let failures = offsets.failures().map(|(at, error)| (at.clone(), error)).collect();
+        GroupReport { name, coordinator, group: description, partitions, failures }
     }
 }
 
@@ -391,8 +369,13 @@ fn add_progress(groups: Vec<CoordinatedGroup>, transport: &mut dyn Transport) ->
     // Each topic has the indexes of the groups whose members should read all of its partitions.
     let mut subscribers: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
     for (index, group) in groups.iter().enumerate() {
-        for (topic, _) in group.offsets.by_partition().keys() {
+        for (topic, _) in group.offsets.partitions() {
             subscribers.entry(topic.clone()).or_default();
+        }
+        for ((topic, _), progress) in group.offsets.share.iter().flat_map(|all| &all.partitions) {
+            if *progress == ShareProgress::NotStarted {
+                subscribers.entry(topic.clone()).or_default().insert(index);
+            }
         }
         for topic in group.description.members.iter().flat_map(MemberDescription::topics) {
             let of_topic = subscribers.entry(topic.clone()).or_default();

@@ -6,6 +6,8 @@ use kafkarium_base::groups::{
     NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, member_label,
 };
 use kafkarium_command::Reply;
+use kafkarium_command::placement::format_partition_names;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -21,6 +23,8 @@ pub struct GroupReport {
     pub(super) group: GroupDescription,
     /// Those with an offset, a member, or records that no member reads, in their order.
     pub partitions: Vec<PartitionProgress>,
+    /// Those for which the coordinator has returned an error in place of a start offset.
+    pub(super) failures: Vec<((String, i32), ErrorCode)>,
 }
 
 /// The position of a group in a partition. What is unknown is `None`.
@@ -172,6 +176,20 @@ impl GroupReport {
         self.group.protocol_type == SHARE_GROUP_TYPE
     }
 
+    /// A warning for each error that hides start offsets, with its partitions.
+    fn failure_warnings(&self) -> Vec<String> {
+        let mut by_error: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for ((topic, number), error) in &self.failures {
+            by_error.entry(error.name()).or_default().push(format!("{topic}-{number}"));
+        }
+
+        let warning = |(error, names): (&str, Vec<String>)| {
+            let names = format_partition_names(&names);
+            format!("the start and the lag of {names} are unknown: the coordinator returns {error}")
+        };
+        by_error.into_iter().map(warning).collect()
+    }
+
     fn partition_row(&self, at: &PartitionProgress, names: &BTreeMap<&str, String>) -> Vec<String> {
         let mut members = at.member_ids.iter().map(|id| names[id.as_str()].clone());
         let members = if self.is_share() {
@@ -205,7 +223,7 @@ impl GroupReport {
     }
 
     fn to_text(&self) -> String {
-        let GroupReport { name, coordinator, group, partitions } = self;
+        let GroupReport { name, coordinator, group, partitions, .. } = self;
         if group.lacks_details() {
             return format!(
                 "{name}: {} · a {} group, without further details · coordinator {coordinator}",
@@ -233,7 +251,7 @@ impl GroupReport {
     }
 
     fn to_json(&self) -> Value {
-        let GroupReport { name, coordinator, group, partitions } = self;
+        let GroupReport { name, coordinator, group, partitions, .. } = self;
         if group.lacks_details() {
             return json!({
                 "group": name,
@@ -250,6 +268,7 @@ impl GroupReport {
 impl From<GroupReport> for Reply {
     fn from(report: GroupReport) -> Reply {
         let warning = unknown_offsets_warning("end and the lag", &report.partitions_without_end());
-        Reply::success_with_data(report.to_text(), report.to_json()).with_warnings(warning)
+        let warnings = warning.into_iter().chain(report.failure_warnings());
+        Reply::success_with_data(report.to_text(), report.to_json()).with_warnings(warnings)
     }
 }

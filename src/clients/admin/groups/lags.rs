@@ -90,20 +90,14 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
     let read = committed.chain(uncommitted.values().flatten()).collect();
     let ends = fetch_log_offsets(&read, &all_topics, LATEST_TIMESTAMP, transport);
 
-    let written = uncommitted.values().flatten().filter(|at| ends.get(*at) > Some(&0)).collect();
-    let starts = fetch_log_offsets(&written, &all_topics, EARLIEST_TIMESTAMP, transport);
-    let may_be_unread = |at: &(String, i32)| {
-        let records = ends.get(at).map(|end| starts.get(at).copied().unwrap_or(0)..*end);
-        // A client cannot find out where a consumer has begun.
-        LagWithoutCommit::of(records, || None) == LagWithoutCommit::Unknown
-    };
+    let unread = may_have_records(uncommitted.values().flatten(), &ends, &all_topics, transport);
 
     for (name, offsets) in &found.offsets {
         let lags =
             offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
         let mut total = TotalLag::of(lags);
 
-        let lacks_commit = uncommitted.get(name).into_iter().flatten().any(may_be_unread);
+        let lacks_commit = uncommitted.get(name).into_iter().flatten().any(|at| unread.contains(at));
         total.is_incomplete |= lacks_commit && total.records.is_some();
         found.lags.insert(name.clone(), total);
     }
@@ -167,13 +161,43 @@ impl Measurements {
             self.offsets.extend(read_offsets(result, &[name], *coordinator, transport));
         } else if let Ok(offsets) = share_groups::fetch_share_offsets(name, *coordinator, transport)
         {
-            let read = offsets.starts.keys().collect();
-            let all_topics = fetch_all_topics(transport);
-            let ends = fetch_log_offsets(&read, &all_topics, LATEST_TIMESTAMP, transport);
-            let lags = offsets.starts.keys().map(|partition| offsets.lag(partition, &ends));
-            self.lags.insert(name.clone(), TotalLag::of(lags.map(|lag| lag?.try_into().ok())));
+            self.lags.insert(name.clone(), share_group_lag(&offsets, transport));
         }
     }
+}
+
+/// The lag of a share group. It is incomplete if a partition with records has no start offset.
+fn share_group_lag(
+    offsets: &share_groups::ShareOffsets,
+    transport: &mut dyn Transport,
+) -> TotalLag {
+    let all_topics = fetch_all_topics(transport);
+    let listed = offsets.partitions.keys();
+    let ends =
+        fetch_log_offsets(&listed.clone().collect(), &all_topics, LATEST_TIMESTAMP, transport);
+
+    let (started, others): (Vec<_>, Vec<_>) = listed.partition(|at| offsets.position(at).is_some());
+    let unknown = may_have_records(others.into_iter(), &ends, &all_topics, transport);
+    let lags = started.into_iter().chain(unknown).map(|at| offsets.lag(at, &ends)?.try_into().ok());
+    TotalLag::of(Vec::from_iter(lags).into_iter())
+}
+
+/// Those of some partitions that are not known to be empty. `ends` has their high watermarks.
+fn may_have_records<'a>(
+    partitions: impl Iterator<Item = &'a (String, i32)> + Clone,
+    ends: &OffsetsByPartition,
+    all_topics: &[MetadataResponseTopic],
+    transport: &mut dyn Transport,
+) -> BTreeSet<&'a (String, i32)> {
+    let written = partitions.clone().filter(|at| ends.get(*at) > Some(&0)).collect();
+    let starts = fetch_log_offsets(&written, all_topics, EARLIEST_TIMESTAMP, transport);
+
+    let may_be_unread = |at: &&(String, i32)| {
+        let records = ends.get(*at).map(|end| starts.get(*at).copied().unwrap_or(0)..*end);
+        // A client cannot find out where a consumer has begun.
+        LagWithoutCommit::of(records, || None) == LagWithoutCommit::Unknown
+    };
+    partitions.filter(may_be_unread).collect()
 }
 
 /// The request for the members of some groups of one coordinator.

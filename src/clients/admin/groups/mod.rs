@@ -29,6 +29,7 @@ use kafka_protocol::messages::{
     DeleteGroupsRequest, GroupId, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::groups::lag;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::error::ErrorCode;
@@ -42,6 +43,49 @@ const PLACEHOLDER: &str = "–";
 
 /// Offsets by topic and partition.
 type OffsetsByPartition = BTreeMap<(String, i32), i64>;
+
+/// The committed offsets of a group, or the start offsets of a share group.
+struct GroupOffsets {
+    by_partition: OffsetsByPartition,
+    /// All that the coordinator of a share group has returned.
+    share: Option<share_groups::ShareOffsets>,
+}
+
+impl GroupOffsets {
+    fn committed(by_partition: OffsetsByPartition) -> GroupOffsets {
+        GroupOffsets { by_partition, share: None }
+    }
+
+    fn fetch(
+        group: &str,
+        is_share: bool,
+        coordinator: BrokerId,
+        transport: &mut dyn Transport,
+    ) -> Result<GroupOffsets, AdminError> {
+        if !is_share {
+            return fetch_committed(group, coordinator, transport).map(GroupOffsets::committed);
+        }
+        let share = share_groups::fetch_share_offsets(group, coordinator, transport)?;
+        Ok(GroupOffsets { by_partition: share.starts(), share: Some(share) })
+    }
+
+    /// The partitions for which the coordinator has returned an error in place of an offset.
+    fn failures(&self) -> impl Iterator<Item = (&(String, i32), ErrorCode)> {
+        self.share.iter().flat_map(share_groups::ShareOffsets::failures)
+    }
+
+    /// The partitions in which the group has an offset, or may have one.
+    fn partitions(&self) -> impl Iterator<Item = &(String, i32)> {
+        self.by_partition.keys().chain(self.failures().map(|(at, _)| at))
+    }
+
+    fn lag(&self, at: &(String, i32), ends: &OffsetsByPartition) -> Option<i64> {
+        match &self.share {
+            Some(share) => share.lag(at, ends),
+            None => i64::try_from(lag(*self.by_partition.get(at)?, *ends.get(at)?)).ok(),
+        }
+    }
+}
 
 pub(crate) fn find_coordinator(
     group: &str,

@@ -3,17 +3,19 @@
 //! Invariants: it shows the present and the new offset of each partition, and changes them only
 //! with `--execute`. It refuses a group with members, because their next commit would overwrite the
 //! offsets. The new offsets are computed once, so that a repeated commit does not move a group by
-//! `+N` twice. If only some are committed, the failure says which.
+//! `+N` twice. If only some are committed, the failure says which. `+N` and `-N` never count from a
+//! start offset that the group is known to have passed.
 
 use super::super::{AdminError, Transport, format_if_known, last_records, topics, with_retries};
 use super::{
-    OffsetsByPartition, RefusedOffsets, commit_offsets, describe, fetch_committed,
+    GroupOffsets, OffsetsByPartition, RefusedOffsets, commit_offsets, describe,
     find_coordinator, share_groups,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::share::progress::ShareProgress;
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_partition_names;
 use kafkarium_command::positions::{ClampedOffsets, NumericTime};
@@ -21,6 +23,7 @@ use kafkarium_command::time::TimeArg;
 use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::requests::LATEST_TIMESTAMP;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,7 +73,7 @@ pub(super) fn reset_topic(
         };
 
         let mut after = NewOffsets::default();
-        resolve_position(&found, to, before, &mut after, transport)?;
+        resolve_position(group, &found, to, before, &mut after, transport)?;
         if after.offsets.is_empty() {
             let place =
                 partition.map_or_else(|| topic.to_owned(), |number| format!("{topic}-{number}"));
@@ -92,7 +95,7 @@ pub(super) fn reset_all_topics(
 ) -> Result<Reply, AdminError> {
     let notice = assumed_zone_notice(to, transport);
     reset(group, execute, notice, transport, |before, transport| {
-        let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
+        let names: BTreeSet<&str> = before.partitions().map(|(topic, _)| topic.as_str()).collect();
         if names.is_empty() {
             let reason = format!("{group} has committed no offsets: name a topic");
             return Err(AdminError::from_code_and_reason(ErrorCode::GroupIdNotFound, reason));
@@ -101,7 +104,7 @@ pub(super) fn reset_all_topics(
         let mut after = NewOffsets::default();
         for name in names {
             let topic = topics::fetch_current_topic(name, transport)?;
-            resolve_position(&topic, to, before, &mut after, transport)?;
+            resolve_position(group, &topic, to, before, &mut after, transport)?;
         }
         Ok(after)
     })
@@ -135,14 +138,14 @@ fn reset(
     execute: bool,
     notice: Option<String>,
     transport: &mut dyn Transport,
-    new_offsets: impl Fn(&OffsetsByPartition, &mut dyn Transport) -> Result<NewOffsets, AdminError>,
+    new_offsets: impl Fn(&GroupOffsets, &mut dyn Transport) -> Result<NewOffsets, AdminError>,
 ) -> Result<Reply, AdminError> {
     let (kind, before, after) = with_retries(transport, |transport| {
         let coordinator = find_coordinator(group, transport)?;
         let kind = require_no_members(group, coordinator, transport)?;
-        let before = fetch_group_offsets(group, kind == GroupKind::Share, coordinator, transport)?;
+        let before = GroupOffsets::fetch(group, kind == GroupKind::Share, coordinator, transport)?;
         let after = new_offsets(&before, transport)?;
-        Ok((kind, before, after))
+        Ok((kind, before.by_partition, after))
     })?;
 
     let group_name = group.to_owned();
@@ -178,9 +181,10 @@ fn reset(
 /// Adds the new offset of each partition of a topic to `after`. A shift leaves out those without a
 /// committed offset.
 fn resolve_position(
+    group: &str,
     topic: &MetadataResponseTopic,
     to: ResetPosition,
-    committed: &OffsetsByPartition,
+    before: &GroupOffsets,
     after: &mut NewOffsets,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
@@ -192,14 +196,58 @@ fn resolve_position(
         ResetPosition::Back(count) => 0_i64.saturating_sub_unsigned(count),
     };
 
+    if before.share.is_some() {
+        require_current_starts(group, topic, to, transport)?;
+    }
+
     let name = topics::topic_name_of(topic);
     let mut wanted = BTreeMap::new();
     for number in topic.partitions.iter().map(|partition| partition.partition_index) {
-        if let Some(offset) = committed.get(&(name.clone(), number)) {
+        if let Some(offset) = before.by_partition.get(&(name.clone(), number)) {
             wanted.insert(TopicPartition::new(&name, number), offset.saturating_add(shift));
         }
     }
     clamp_to_logs(&wanted, after, transport)
+}
+
+/// Refuses to shift a share group from a start offset that is unknown, or beyond which it has
+/// finished records: a reset delivers those again.
+fn require_current_starts(
+    group: &str,
+    topic: &MetadataResponseTopic,
+    to: ResetPosition,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    // The ends come first, so that records which arrive meanwhile do not count as finished.
+    let ends = topics::list_offsets(topic, LATEST_TIMESTAMP, transport);
+    let coordinator = find_coordinator(group, transport)?;
+    let offsets = share_groups::fetch_share_offsets(group, coordinator, transport)?;
+
+    let name = topics::topic_name_of(topic);
+    for number in BTreeSet::from_iter(topic.partitions.iter().map(|part| part.partition_index)) {
+        let at = format!("{name}-{number}");
+        let position = match offsets.partitions.get(&(name.clone(), number)) {
+            Some(ShareProgress::Known(position)) => position,
+            Some(ShareProgress::Failed(error)) => {
+                let what = format!("the start offset of {group} in {at}");
+                return Err(AdminError::from_code(&what, *error, None));
+            }
+            Some(ShareProgress::NotStarted) | None => continue,
+        };
+
+        let end = ends.require(number, &format!("{at} has no leader that answers"))?;
+        let start = position.start_offset;
+        let finished = position.reached_offset(end) - start;
+        if finished > 0 {
+            let records = format_counted_noun(finished, "record");
+            return Err(AdminError::new(format!(
+                "{to} counts from the start offset, which is {start} in {at}, but {group} has \
+                 finished {records} beyond it and would get them again: name an offset, a time, \
+                 earliest or latest"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Adds offsets to `after`. One outside its partition's log is replaced by the nearer end.
@@ -232,21 +280,7 @@ fn clamp_to_logs(
     Ok(())
 }
 
-/// The committed offsets of a group, or the start offsets of a share group.
-pub(super) fn fetch_group_offsets(
-    name: &str,
-    is_share: bool,
-    coordinator: BrokerId,
-    transport: &mut dyn Transport,
-) -> Result<OffsetsByPartition, AdminError> {
-    if is_share {
-        share_groups::fetch_start_offsets(name, coordinator, transport)
-    } else {
-        fetch_committed(name, coordinator, transport)
-    }
-}
-
-/// Changes what [`fetch_group_offsets`] returns.
+/// Changes the committed offsets of a group, or the start offsets of a share group.
 fn alter_group_offsets(
     name: &str,
     is_share: bool,

@@ -17,6 +17,8 @@ use kafka_protocol::messages::{
 use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
+use kafkarium_client::share::progress::{SharePosition, ShareProgress};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
@@ -65,30 +67,33 @@ fn from_share_member(member: share_group_describe_response::Member) -> MemberDes
     }
 }
 
-/// The start offset of each partition, if it has one.
-pub(super) fn fetch_start_offsets(
-    group: &str,
-    coordinator: BrokerId,
-    transport: &mut dyn Transport,
-) -> Result<OffsetsByPartition, AdminError> {
-    fetch_share_offsets(group, coordinator, transport).map(|offsets| offsets.starts)
-}
-
-/// The progress of a share group in each partition that it has read.
+/// The progress of a share group in each partition that its coordinator lists.
 pub(super) struct ShareOffsets {
-    pub(super) starts: OffsetsByPartition,
-    /// The lags that the coordinator knows (KIP-1226).
-    lags: OffsetsByPartition,
+    pub(super) partitions: BTreeMap<(String, i32), ShareProgress>,
 }
 
 impl ShareOffsets {
-    /// The lag of a partition. Without the coordinator's, acknowledged records beyond the start
-    /// offset count too.
+    pub(super) fn position(&self, partition: &(String, i32)) -> Option<SharePosition> {
+        self.partitions.get(partition)?.position()
+    }
+
+    /// The start offset of each partition that has one.
+    pub(super) fn starts(&self) -> OffsetsByPartition {
+        let start_of = |at: &(String, i32)| Some((at.clone(), self.position(at)?.start_offset));
+        self.partitions.keys().filter_map(start_of).collect()
+    }
+
+    /// The lag of a partition, if it is known.
     pub(super) fn lag(&self, partition: &(String, i32), ends: &OffsetsByPartition) -> Option<i64> {
-        match self.lags.get(partition) {
-            Some(lag) => Some(*lag),
-            None => Some((ends.get(partition)? - self.starts.get(partition)?).max(0)),
-        }
+        self.position(partition)?.lag(ends.get(partition).copied())
+    }
+
+    /// The partitions for which the coordinator has returned an error.
+    pub(super) fn failures(&self) -> impl Iterator<Item = (&(String, i32), ErrorCode)> {
+        self.partitions.iter().filter_map(|(at, progress)| match progress {
+            ShareProgress::Failed(error) => Some((at, *error)),
+            ShareProgress::Known(_) | ShareProgress::NotStarted => None,
+        })
     }
 }
 
@@ -108,22 +113,13 @@ pub(super) fn fetch_share_offsets(
         request
     )?;
 
-    let mut offsets = OffsetsByPartition::new();
-    let mut lags = OffsetsByPartition::new();
+    let mut partitions = BTreeMap::new();
     for found in response.groups {
         check_error(group, found.error_code, found.error_message.as_ref())?;
-        for topic in found.topics {
-            let name = topic.topic_name.0.to_string();
-            let known =
-                topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
-            for one in known {
-                let partition = (name.clone(), one.partition_index);
-                lags.extend((one.lag >= 0).then(|| (partition.clone(), one.lag)));
-                offsets.insert(partition, one.start_offset);
-            }
-        }
+        let progress = ShareProgress::read(&found).into_iter();
+        partitions.extend(progress.map(|(at, progress)| ((at.topic, at.partition), progress)));
     }
-    Ok(ShareOffsets { starts: offsets, lags })
+    Ok(ShareOffsets { partitions })
 }
 
 /// Changes start offsets.

@@ -190,6 +190,7 @@ impl ClusterPoller {
                     (CONSUMER_REPLICA_ID, LATEST_TIMESTAMP),
                     response,
                 );
+                self.remote.apply_ends_to_share_groups(now_ms);
             }
             (PollKind::LastStableOffsets(broker), Response::ListOffsets(response)) => {
                 self.remote.on_last_stable_offsets(now_ms, broker, response);
@@ -290,7 +291,7 @@ impl ClusterPoller {
                 PollKind::ShareStartOffsets(broker),
                 Response::DescribeShareGroupOffsets(response),
             ) => {
-                self.remote.on_share_start_offsets(now_ms, broker, response);
+                self.remote.on_share_offsets(now_ms, broker, response);
             }
             _ => {}
         }

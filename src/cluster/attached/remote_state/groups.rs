@@ -4,6 +4,7 @@
 //! counts once, when a description first shows it. The classic protocol reports its generation only
 //! to members: it is [`UNKNOWN_GENERATION`] unless a reader of this program is one.
 
+use super::share_and_streams_groups::PolledShareProgress;
 use super::{PolledClusterState, cluster_describe_acl};
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseTopic, OffsetFetchResponseTopics,
@@ -15,6 +16,7 @@ use kafka_protocol::messages::{
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
 use kafkarium_base::time::Instant;
+use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::group::classic::{ClassicGroupState, RebalanceStart};
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::consumer::record::MemberReconciliationState;
@@ -79,6 +81,8 @@ pub(crate) struct AttachedClusterGroup {
     pub(crate) offsets_ms: Option<u64>,
     /// When they were last requested for this group alone.
     pub(crate) offsets_requested_ms: Option<u64>,
+    /// The progress behind the offsets of a share group.
+    pub(super) share_progress: BTreeMap<TopicPartition, PolledShareProgress>,
 }
 
 /// The states of a classic group, and of the newer protocol those that are nearest.
@@ -345,6 +349,7 @@ impl PolledClusterState {
                 before_rebalance_ms: None,
                 offsets_ms: None,
                 offsets_requested_ms: None,
+                share_progress: BTreeMap::new(),
             });
             group.snapshot.partition = coordinator_pseudo_partition(broker);
 

@@ -1,33 +1,70 @@
 //! Share groups and Streams groups as their coordinators describe them: members, subscriptions,
-//! assignments and start offsets.
+//! assignments and progress.
 //!
-//! Invariant: the observer treats the start offset of a share partition as a committed offset.
+//! Invariants: the observer gets the offset that a share group has reached as a committed offset,
+//! so its lag is the coordinator's. A topic without any such offset stays in the list, which makes
+//! the lag a lower bound.
 //!
 //! Not here: the states of single records and the names of tasks, which the screens show only for
 //! a hosted cluster.
 
-use super::PolledClusterState;
 use super::groups::{new_committed_offset, parse_group_state};
+use super::{NO_LEADER_EPOCH, PolledClusterState};
 use kafka_protocol::messages::streams_group_describe_response::{Subtopology, TaskIds};
 use kafka_protocol::messages::{DescribeShareGroupOffsetsResponse, ShareGroupDescribeResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::share::progress::{SharePosition, ShareProgress};
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::messages::StreamsGroupDescribeResponse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Whether the error of a partition hides a start offset that the console could otherwise show. The
-/// group coordinator passes on any error of its own requests, also `NETWORK_EXCEPTION`.
-fn is_start_offset_unavailable(error: ErrorCode) -> bool {
-    !matches!(
-        error,
-        ErrorCode::None
-            | ErrorCode::UnknownTopicOrPartition
-            | ErrorCode::UnknownTopicId
-            | ErrorCode::TopicAuthorizationFailed
-    )
+/// The progress of a share group in a partition. Its lag and the high watermark come from two
+/// responses, so the offset that it has reached is estimated from the high watermarks before and
+/// after the lag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct PolledShareProgress {
+    position: SharePosition,
+    reached_offset: i64,
+    /// Nothing shows that the group has advanced since the previous response. Then its estimate
+    /// moves only as far as it has to, or new records would pass for progress.
+    is_standing: bool,
+    /// No high watermark has arrived since the response.
+    awaits_end: bool,
+}
+
+impl PolledShareProgress {
+    /// From a response. `end` is the last known high watermark.
+    fn new(
+        position: SharePosition,
+        end: Option<i64>,
+        before: Option<&PolledShareProgress>,
+    ) -> PolledShareProgress {
+        let standing = before.filter(|before| {
+            before.position.start_offset == position.start_offset
+                && before.position.reported_lag > Some(0)
+                && before.position.reported_lag <= position.reported_lag
+        });
+
+        let at_least = position.reached_offset(end.unwrap_or(0));
+        PolledShareProgress {
+            position,
+            reached_offset: standing.map_or(at_least, |before| before.reached_offset.max(at_least)),
+            is_standing: standing.is_some(),
+            awaits_end: true,
+        }
+    }
+
+    /// Applies the first high watermark after the response.
+    fn apply_end(&mut self, end: i64) {
+        let at_most = self.position.reached_offset(end);
+        self.reached_offset =
+            if self.is_standing { self.reached_offset.min(at_most) } else { at_most };
+        self.awaits_end = false;
+    }
 }
 
 /// A member by its id, client id and host, with the topics and the partitions that it reads.
@@ -158,9 +195,8 @@ impl PolledClusterState {
         partitions
     }
 
-    /// Stores the start offsets of share groups. Records beyond them that are already acknowledged
-    /// count as lag.
-    pub(crate) fn on_share_start_offsets(
+    /// Stores the progress of share groups.
+    pub(crate) fn on_share_offsets(
         &mut self,
         now_ms: u64,
         broker: BrokerId,
@@ -170,35 +206,91 @@ impl PolledClusterState {
             if !self.is_group_described(&reported.group_id, reported.error_code) {
                 continue;
             }
+            let Some(group) = self.group_mut(broker, &reported.group_id) else { continue };
+            let before = std::mem::take(&mut group.share_progress);
 
-            // Without a response from the share coordinator of each partition, the others would
-            // pass for the whole group.
-            let mut errors = reported
-                .topics
-                .iter()
-                .flat_map(|topic| &topic.partitions)
-                .map(|one| ErrorCode::from_code(one.error_code));
-            if errors.any(is_start_offset_unavailable) {
-                continue;
+            let mut progress = BTreeMap::new();
+            let mut offsets: BTreeMap<Arc<str>, BTreeMap<_, _>> = BTreeMap::new();
+            for (at, reported) in ShareProgress::read(reported) {
+                let of_topic = offsets.entry(Arc::from(at.topic.as_str())).or_default();
+                let Some(position) = reported.position() else { continue };
+
+                let id = self.partition_id(&at.topic, at.partition);
+                let end = id.and_then(|id| Some(self.high_watermarks.get(&id)?.high_watermark));
+                let new = PolledShareProgress::new(position, end, before.get(&at));
+                let offset = new_committed_offset(new.reached_offset, NO_LEADER_EPOCH);
+                of_topic.insert(at.partition, offset);
+                progress.insert(at, new);
             }
 
-            let topics = reported.topics.iter().map(|topic| {
-                let known = topic
-                    .partitions
-                    .iter()
-                    .filter(|one| one.error_code == 0 && one.start_offset >= 0);
-                let offsets = known.map(|one| {
-                    (one.partition_index, new_committed_offset(one.start_offset, one.leader_epoch))
-                });
-                (Arc::from(topic.topic_name.as_str()), offsets.collect::<BTreeMap<_, _>>())
-            });
+            let Some(group) = self.group_mut(broker, &reported.group_id) else { continue };
+            group.share_progress = progress;
+            group.snapshot.offsets = offsets;
+            group.offsets_ms = Some(now_ms);
+            self.updated_brokers.insert(broker);
+        }
+    }
 
-            if let Some(group) = self.group_mut(broker, reported.group_id.as_str()) {
-                group.snapshot.offsets =
-                    topics.filter(|(_, offsets)| !offsets.is_empty()).collect();
-                group.offsets_ms = Some(now_ms);
-                self.updated_brokers.insert(broker);
+    /// Passes the high watermarks that have arrived at `now_ms` to the share groups that wait for
+    /// one.
+    pub(crate) fn apply_ends_to_share_groups(&mut self, now_ms: u64) {
+        let new_end = |at: &TopicPartition| {
+            let id = PartitionId::new(*self.image.topic_ids.get(&at.topic)?, at.partition);
+            let mark = self.high_watermarks.get(&id)?;
+            (mark.polled_ms == now_ms).then_some(mark.high_watermark)
+        };
+
+        for (broker, groups) in &mut self.groups {
+            for group in groups.values_mut() {
+                let waiting = group.share_progress.iter_mut().filter(|(_, one)| one.awaits_end);
+                for (at, progress) in waiting {
+                    let Some(end) = new_end(at) else { continue };
+                    progress.apply_end(end);
+
+                    let offsets = group.snapshot.offsets.get_mut(at.topic.as_str());
+                    if let Some(committed) = offsets.and_then(|all| all.get_mut(&at.partition)) {
+                        committed.offset = progress.reached_offset;
+                        self.updated_brokers.insert(*broker);
+                    }
+                }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The offset that a group has reached after each poll: the high watermark before it, the start
+    /// offset, the lag, and the high watermark after it.
+    fn reached_offsets(polls: &[[i64; 4]]) -> Vec<i64> {
+        let mut before = None;
+        let mut reached = Vec::new();
+        for &[end_before, start_offset, lag, end_after] in polls {
+            let position = SharePosition { start_offset, reported_lag: Some(lag) };
+            let mut progress = PolledShareProgress::new(position, Some(end_before), before.as_ref());
+            progress.apply_end(end_after);
+            reached.push(progress.reached_offset);
+            before = Some(progress);
+        }
+        reached
+    }
+
+    #[test]
+    fn a_group_that_keeps_up_follows_the_end_although_its_start_is_old() {
+        assert_eq!(reached_offsets(&[[300, 10, 0, 300], [300, 10, 0, 340]]), [300, 340]);
+    }
+
+    #[test]
+    fn new_records_are_no_progress_of_a_group_that_stands() {
+        let polls = [[305, 10, 5, 305], [310, 10, 13, 320], [330, 10, 37, 340]];
+        assert_eq!(reached_offsets(&polls), [300, 300, 300]);
+    }
+
+    #[test]
+    fn a_reset_to_the_old_start_moves_the_group_back() {
+        assert_eq!(reached_offsets(&[[300, 0, 0, 300], [300, 0, 300, 300]]), [300, 0]);
+        assert_eq!(reached_offsets(&[[300, 0, 50, 300], [300, 0, 300, 300]]), [250, 0]);
     }
 }

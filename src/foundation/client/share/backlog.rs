@@ -3,6 +3,7 @@
 //!
 //! Invariant: a lookup that fails leaves its values unknown, and never fails the member.
 
+use super::progress::{SharePosition, ShareProgress};
 use super::{ShareConsumer, ShareConsumerRequestKind, ShareLeaveState};
 use crate::metadata::TopicPartition;
 use crate::{ClientStateMachineOutput, DestinationBroker};
@@ -39,14 +40,6 @@ pub(super) enum BacklogQuery {
     HighWatermarks,
 }
 
-/// Where a group is in a partition.
-#[derive(Debug, Clone, Copy)]
-struct GroupPosition {
-    start_offset: i64,
-    /// The records from there on that are not processed; `None` before Kafka 4.2.
-    lag: Option<i64>,
-}
-
 /// The results of the lookups.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ShareBacklog {
@@ -60,7 +53,7 @@ pub(super) struct ShareBacklog {
     stable_offsets: BTreeMap<TopicPartition, i64>,
     high_watermarks: BTreeMap<TopicPartition, i64>,
     /// Kafka has none for a partition until the group has acknowledged one of its records.
-    positions: BTreeMap<TopicPartition, GroupPosition>,
+    positions: BTreeMap<TopicPartition, SharePosition>,
     /// Whether the member looks up the lag when it is drained.
     reports_lag: bool,
     /// Whether the last lookup began while it was drained, and it has got no record since.
@@ -90,16 +83,9 @@ impl ShareBacklog {
     }
 
     fn set_positions(&mut self, response: &DescribeShareGroupOffsetsResponse) {
-        self.positions.clear();
-        for topic in response.groups.iter().flat_map(|group| &group.topics) {
-            let known = topic.partitions.iter().filter(|one| one.error_code == 0);
-            for one in known.filter(|one| one.start_offset >= 0) {
-                let partition = TopicPartition::new(&topic.topic_name, one.partition_index);
-                let lag = Some(one.lag).filter(|lag| *lag >= 0);
-                self.positions
-                    .insert(partition, GroupPosition { start_offset: one.start_offset, lag });
-            }
-        }
+        let progress = response.groups.iter().flat_map(ShareProgress::read);
+        let known = progress.filter_map(|(partition, one)| Some((partition, one.position()?)));
+        self.positions = known.collect();
     }
 }
 
@@ -132,7 +118,7 @@ impl ShareConsumer {
         let lag_of = |partition: &TopicPartition| {
             let position = self.backlog.positions.get(partition)?;
             let high_watermark = *self.backlog.high_watermarks.get(partition)?;
-            let lag = position.lag.unwrap_or(high_watermark - position.start_offset);
+            let lag = position.lag(Some(high_watermark))?;
             let beyond_end = end_offset_of(partition).map_or(0, |end| high_watermark - end);
             u64::try_from(lag - beyond_end.max(0)).ok()
         };

@@ -11,6 +11,7 @@
 //! Not here: how long records are processed.
 
 mod backlog;
+pub mod progress;
 mod renewal;
 mod responses;
 #[cfg(test)]

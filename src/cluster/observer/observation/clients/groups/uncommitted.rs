@@ -50,7 +50,9 @@ impl UncommittedPartitions {
         records_of: impl Fn(&str, i32) -> Option<ReadableRecords>,
     ) -> UncommittedPartitions {
         let mut found = UncommittedPartitions::default();
-        if group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE) {
+        // Only an attached cluster reports the progress of a share group as its offsets.
+        let is_share_group = group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
+        if is_share_group && group.offsets.is_empty() {
             return found;
         }
 
@@ -60,6 +62,10 @@ impl UncommittedPartitions {
             if records_of(topic, 0).is_some_and(|records| records.partition.topic == id) {
                 topics.insert(topic);
             }
+        }
+
+        if is_share_group {
+            topics.extend(group.offsets.keys().map(|topic| &**topic));
         }
 
         let owners = LazyCell::new(|| members_by_partition(group));
@@ -93,7 +99,7 @@ impl UncommittedPartitions {
                     LagWithoutCommit::BegunAtEnd => found.has_begun_at_end = true,
                     LagWithoutCommit::Unknown => {
                         found.waiting.push(PartitionArg { topic: topic.into(), partition: number });
-                        if is_settled && owner.is_none() {
+                        if is_settled && owner.is_none() && !is_share_group {
                             found.unassigned.insert((topic.into(), number));
                         } else if group.offsets.is_empty()
                             && let Some(offset) = *start_offset
@@ -149,12 +155,16 @@ impl ObservedGroups {
     /// The topics to which a group subscribes, or subscribed when it last had members.
     pub(crate) fn subscribed_topics(&self, name: &str) -> BTreeSet<&str> {
         let Some(known) = self.known.get(name) else { return BTreeSet::new() };
-        match self.subscriptions.get(name) {
+        let mut topics = match self.subscriptions.get(name) {
             Some(former) if known.snapshot.members.is_empty() => {
                 former.topics(&known.snapshot).map(|(topic, _)| topic).collect()
             }
             _ => topics_of_members(&known.snapshot),
+        };
+        if known.is_share_group() {
+            topics.extend(known.snapshot.offsets.keys().map(|topic| &**topic));
         }
+        topics
     }
 
     pub(crate) fn set_subscriptions(&mut self, subscriptions: GroupSubscriptions) {
