@@ -5,7 +5,10 @@ use crate::support::runner::{Ended, RunToEnd};
 use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
 use kafkarium_cluster::recorded::PlaybackBackend;
 use kafkarium_observer::observation::file::ClusterStateRecording;
-use kafkarium_view::{ClusterView, ConsoleBackend, ViewRequest};
+use kafkarium_view::{
+    AttachedClusterDataKind, ClusterView, ConsoleBackend, GroupsViewParameters, Measured,
+    TopicsViewRequest, ViewRequest,
+};
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -124,4 +127,32 @@ fn recordings_of_every_format_open() {
         files.filter(|path| path.extension().is_some_and(|end| end == "krec")).collect();
     assert!(!recordings.is_empty(), "a recording of each format");
     recordings.iter().for_each(|file| assert_shows_kill(file));
+}
+
+/// `attach --http` has made it, as a user who may not describe the cluster. The group `billing` has
+/// read 30 of the 50 records in `orders`.
+#[test]
+fn a_recording_of_an_attached_cluster_shows_what_was_unknown() {
+    let file = include_bytes!("../pinned/attached.krec");
+    let recording = ClusterStateRecording::from_reader(&file[..]).expect("a recording");
+    let mut backend = PlaybackBackend::open(recording, "a test");
+
+    let view = backend.view(&ViewRequest {
+        groups: Some(GroupsViewParameters { row_count: 1, ..GroupsViewParameters::default() }),
+        topics: Some(TopicsViewRequest {
+            selected: Some("orders".into()),
+            row_count: 5,
+            ..TopicsViewRequest::default()
+        }),
+        ..ViewRequest::default()
+    });
+    let topics = view.topics.as_ref().expect("they were requested");
+    let orders = topics.rows.iter().find(|row| *row.name == *"orders").expect("the topic");
+    assert_eq!((orders.records, orders.bytes), (Some(50), None));
+    assert!(topics.detail.as_ref().is_some_and(|detail| !detail.settings.is_empty()));
+
+    let billing = &view.groups.as_ref().expect("they were requested").rows[0];
+    assert_eq!((billing.members, billing.lag), (Measured::Current(0), Measured::Current(20)));
+    let missing = &view.host.attached.as_ref().expect("it was attached").missing;
+    assert!(missing.iter().any(|one| one.kind == AttachedClusterDataKind::Sizes), "{missing:?}");
 }

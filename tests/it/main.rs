@@ -32,4 +32,5 @@ mod schema_files;
 mod schemas;
 mod second_ports;
 mod secure;
+mod share_offsets;
 mod sql;

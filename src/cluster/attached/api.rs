@@ -1,7 +1,5 @@
 //! The HTTP API's access to an attached cluster, for example for Prometheus.
 //!
-//! Invariant: an unknown value is missing, not zero.
-//!
 //! Not here: the data (`cluster_api`), and the requests (`poller`).
 
 use super::handle::AttachedCluster;
@@ -45,33 +43,16 @@ impl ClusterApi for AttachedCluster {
         Ok(self.inner.lock_state().observer.event_log_json())
     }
 
-    /// The observer's report, without the values that no broker has returned.
+    /// The observer's report, with the addresses of the brokers.
     fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
         let observed = self.inner.lock_state();
         let observer = observed.observer.clone_for_recording();
-        let described = observed.coverage.described_groups.clone();
-        let addresses = observed.coverage.addresses.clone();
-        let knows_starts = observed.coverage.knows_start_offsets;
+        let addresses = observed.poll_status.addresses.clone();
         drop(observed);
 
         let mut report = observer.cluster_report(scope);
         for broker in &mut report.brokers {
             broker.address = addresses.get(&BrokerId(broker.id)).cloned();
-        }
-
-        // The observer has 0 for a start offset or a size that is unknown.
-        for partition in &mut report.partitions {
-            partition.log_start = partition.log_start.filter(|start| *start > 0 || knows_starts);
-            for replica in &mut partition.replicas {
-                let has_records = replica.log_end > partition.log_start;
-                replica.bytes = replica.bytes.filter(|bytes| *bytes > 0 || !has_records);
-            }
-        }
-
-        for group in &mut report.groups {
-            if !described.contains(&group.name) {
-                group.members = None;
-            }
         }
         report
     }

@@ -94,7 +94,7 @@ impl AttachedBackend {
     /// The age of the view, in full seconds.
     fn view_age_seconds(&self) -> Option<u64> {
         let now_ms = self.cluster.inner.now_ms();
-        let last_response_ms = self.cluster.inner.lock_state().coverage.last_response_ms?;
+        let last_response_ms = self.cluster.inner.lock_state().poll_status.last_response_ms?;
         Some(now_ms.saturating_sub(self.paused_at_ms.unwrap_or(last_response_ms)) / 1_000)
     }
 }
@@ -145,7 +145,7 @@ impl ConsoleBackend for AttachedBackend {
         }
 
         self.shown_prompt = observed.faults.prompt().map(|prompt| prompt.id);
-        let last_response_ms = observed.coverage.last_response_ms.unwrap_or(self.shown_since_ms);
+        let last_response_ms = observed.poll_status.last_response_ms.unwrap_or(self.shown_since_ms);
         drop(observed);
 
         let stale_ms = if is_paused {

@@ -393,7 +393,8 @@ impl AttachedCluster {
 
     /// Waits until all requests are answered, for [`RESPONSE_TIMEOUT`] at most.
     pub(super) fn wait_for_responses(&self) {
-        self.inner.wait_until(RESPONSE_TIMEOUT, |observed| !observed.coverage.attached.is_loading);
+        self.inner
+            .wait_until(RESPONSE_TIMEOUT, |observed| !observed.poll_status.attached.is_loading);
     }
 
     /// Executes `wait`. It fails at once if the predicate can never hold.

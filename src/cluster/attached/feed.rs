@@ -7,6 +7,7 @@
 //!
 //! Not here: the resulting view (`observation`).
 
+use super::coverage;
 use super::leader_logs::{UnconfirmedElection, UnconfirmedElections};
 use super::poller::{ClusterPoller, FailureCheck, INITIAL_POLL_BROKERS_MAX};
 use super::remote_state::{BROKER_EPOCH, PolledClusterState};
@@ -18,7 +19,7 @@ use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{
     BrokerEvent, BrokerSnapshot, CausalEventId, EventKind, FencingReason, GroupCoordinatorEvent,
-    PartitionElectionReason, QuorumRole, ReplicaLogOutline,
+    PartitionElectionReason, QuorumRole, ReplicaLogOutline, ReplicaStateReport,
 };
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{
@@ -207,7 +208,7 @@ impl PolledClusterEventEmitter {
         self.report_liveness(poller, observer);
 
         observer.set_unlimited_min_isr(poller.remote.has_unlimited_min_isr());
-        observer.set_described_topics(poller.remote.settings.keys());
+        coverage::report_responses(poller, observer, now_ms);
         let is_correction = std::mem::take(&mut poller.remote.is_metadata_corrected);
         let has_changed = self.report_metadata_if_new(poller, observer, now_ms, is_correction);
         self.report_controller_change(&poller.remote, observer, now_ms);
@@ -311,10 +312,12 @@ impl PolledClusterEventEmitter {
         observer.set_offsets_reported_at(offset_times.collect());
         observer.set_ends_reported_at(remote.ends_polled_ms.clone());
 
-        let snapshots: Vec<_> = responding
-            .iter()
-            .map(|broker| self.build_broker_snapshot(remote, *broker, now_ms))
-            .collect();
+        let mut snapshots = Vec::new();
+        for &broker in &responding {
+            let (replicas, known) = remote.replica_snapshots(broker);
+            observer.set_known_log_values(broker, known);
+            snapshots.push(self.build_broker_snapshot(remote, broker, replicas, now_ms));
+        }
         if let Some(broker) = responding.first() {
             observer.set_offsets_period_ms(poller.offsets_period_ms(*broker, now_ms));
         }
@@ -791,6 +794,7 @@ impl PolledClusterEventEmitter {
         &self,
         remote: &PolledClusterState,
         broker: BrokerId,
+        replicas: Vec<ReplicaStateReport>,
         now_ms: u64,
     ) -> BrokerSnapshot {
         let log_detail = remote.producers.as_ref().filter(|(id, _)| {
@@ -823,7 +827,7 @@ impl PolledClusterEventEmitter {
             bytes_in: 0,
             records_in: 0,
             bytes_out: 0,
-            replicas: remote.replica_snapshots(broker),
+            replicas,
             log_detail,
             groups: remote
                 .groups

@@ -46,7 +46,7 @@ impl AttachedObserverState {
 
             Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
 
-            Command::Topic(topic) if !self.coverage.knows_topics => {
+            Command::Topic(topic) if !self.poll_status.knows_topics => {
                 let name = match topic {
                     TopicCommand::Delete { names, .. } => names.first()?,
                     TopicCommand::Alter { name, .. } | TopicCommand::Empty { name } => name,
@@ -70,7 +70,7 @@ impl AttachedObserverState {
             return None;
         }
 
-        let settings = self.coverage.settings.get(&topic)?;
+        let settings = self.observer.topic_settings(&topic)?;
         let before =
             |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
         let after = |name: &str| match set.iter().rfind(|setting| setting.key == name) {
@@ -108,10 +108,8 @@ impl AttachedObserverState {
     ) -> Option<(CommandEffectSeverity, String)> {
         let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == *name);
         let severity = match is_listed {
-            false if !self.coverage.knows_groups => CommandEffectSeverity::Notice,
-            true if !self.coverage.groups_with_offsets.contains(name) => {
-                CommandEffectSeverity::Severe
-            }
+            false if !self.poll_status.knows_groups => CommandEffectSeverity::Notice,
+            true if self.observer.awaits_group_offsets(name) => CommandEffectSeverity::Severe,
             _ => return None,
         };
 

@@ -105,7 +105,7 @@ impl AttachedCluster {
     pub fn request_refresh(&self) {
         let mut observed = self.inner.lock_state();
         observed.needs_refresh = true;
-        observed.coverage.attached.is_loading = true;
+        observed.poll_status.attached.is_loading = true;
     }
 
     /// What the cluster is called here.
@@ -132,19 +132,20 @@ impl AttachedCluster {
             quiet.min(started_at.elapsed()) >= patience
         };
         let is_known = |observed: &mut AttachedObserverState| {
-            observed.coverage.is_complete
-                || has_stalled(observed.coverage.connection_progress_ms)
-                || (observed.coverage.is_unreachable && started_at.elapsed() >= UNREACHABLE_TIMEOUT)
+            observed.poll_status.is_complete
+                || has_stalled(observed.poll_status.connection_progress_ms)
+                || (observed.poll_status.is_unreachable
+                    && started_at.elapsed() >= UNREACHABLE_TIMEOUT)
         };
 
         // The time that the first token takes does not count.
         self.inner
-            .wait_until(limit, |observed| is_known(observed) || observed.coverage.awaits_token);
+            .wait_until(limit, |observed| is_known(observed) || observed.poll_status.awaits_token);
         let remaining = limit.saturating_sub(started_at.elapsed());
-        self.inner.wait_until(TOKEN_TIMEOUT, |observed| !observed.coverage.awaits_token);
+        self.inner.wait_until(TOKEN_TIMEOUT, |observed| !observed.poll_status.awaits_token);
         self.inner.wait_until(remaining, is_known);
 
-        self.inner.lock_state().coverage.last_response_ms.is_some()
+        self.inner.lock_state().poll_status.last_response_ms.is_some()
     }
 
     /// A client for any request.

@@ -16,7 +16,7 @@ pub(super) const CHANGE_REFUSAL: &str =
 impl AttachedCluster {
     /// Whether the cluster runs an incident for a class. False until a broker has answered.
     pub fn runs_incident(&self) -> bool {
-        self.inner.lock_state().coverage.runs_incident
+        self.inner.lock_state().poll_status.runs_incident
     }
 
     /// Requests the incident. `None` if there is none, it is still starting, or no broker answers.

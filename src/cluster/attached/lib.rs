@@ -3,7 +3,8 @@
 //!
 //! [`AttachedCluster`] is the handle. `poller` sends the requests, and its `metadata_source`
 //! decides whose metadata counts. `remote_state` stores the responses, and `feed` passes them to
-//! the observer from which every screen is drawn.
+//! the observer from which every screen is drawn. `coverage` adds which values are awaited, old or
+//! refused, and `observer_state` decides what to poll next.
 //!
 //! `execute` runs commands. Every change passes through `consent`, which knows what is allowed and
 //! notes in `change_log` what a lesson has created. `faults` and `restart` act on nodes through the
@@ -29,6 +30,7 @@ mod change_log;
 mod changes;
 mod clean_up;
 mod consent;
+mod coverage;
 #[cfg(test)]
 mod diagnosis_tests;
 mod execute;

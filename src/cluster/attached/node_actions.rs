@@ -132,7 +132,7 @@ impl AttachedCluster {
         if is_fault && observed.change_log.is_closed {
             return Err(NodeCommandError::Closed);
         }
-        if observed.coverage.attached.replacement.is_some() {
+        if observed.poll_status.attached.replacement.is_some() {
             return Err(NodeCommandError::ClusterReplaced);
         }
         if let Some((other, _)) = observed.faults.running.get(&action.node()) {

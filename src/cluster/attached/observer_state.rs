@@ -1,22 +1,24 @@
-//! [`AttachedObserverState`]: what is known of an attached cluster, which data is requested next,
-//! and the views that follow from it.
+//! [`AttachedObserverState`]: the observer of an attached cluster, and which data is requested next
+//! for its views and conditions.
 //!
-//! Not here: the handle and its task (`handle`), and the requests (`poller`).
+//! Not here: the handle and its task (`handle`), the requests (`poller`), and which values are
+//! unknown (`coverage`).
 
 use super::change_log::ChangeLog;
+use super::coverage::OldOffsetTracker;
 use super::feed::PolledClusterEventEmitter;
 use super::injected_faults::InjectedFaults;
 use super::leader_logs::LoadLogChecks;
 use super::node_command::NodeCommand;
 use super::node_faults::NodeObservation;
 use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
-use super::remote_state::{AttachedClusterGroup, MIN_ISR, PolledBroker};
+use super::remote_state::PolledBroker;
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::time::Instant;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind};
 use kafkarium_command::ClusterPredicate;
-use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_command::predicate::GroupMetric;
 use kafkarium_faults::LinkFaultTable;
 use kafkarium_net::address::format_host_port;
 use kafkarium_net::wall_ms;
@@ -27,9 +29,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::{
     AttachedClusterDataKind, AttachedClusterStatus, BrokerState, ClusterReplacement, ClusterView,
-    GroupDetail, GroupRow, GroupSort, GroupState, GroupSummaryOrder, HostCapabilities, Measured,
-    PartitionName, ReplicaSyncStatus, ReplicaView, TimelineEventKind, TopicConfigRow,
-    TopicConfigSourceView, TopicListView, TopicSort, ViewRequest,
+    GroupSort, GroupSummaryOrder, HostCapabilities, TimelineEventKind, TopicSort, ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,7 +41,7 @@ const COUNTED_PARTITIONS_MAX: usize = 1_000;
 /// At most this many partitions are polled because a lesson has created them.
 const LESSON_PARTITIONS_MAX: usize = 300;
 
-/// Which data the poller has received so far, and other state that the observer does not hold.
+/// The state of the connection, and the responses that commands wait for.
 #[derive(Default)]
 pub(super) struct AttachedClusterPollStatus {
     /// The connection status that the console shows.
@@ -50,13 +50,6 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) missing_rights: BTreeMap<AttachedClusterDataKind, RequiredAcl>,
     /// When a broker last answered.
     pub(super) last_response_ms: Option<u64>,
-    pub(super) settings: BTreeMap<String, Arc<[TopicConfigRow]>>,
-    /// Groups whose members are known.
-    pub(super) described_groups: BTreeSet<Arc<str>>,
-    /// Those of them whose description is too old for the present.
-    outdated_groups: BTreeSet<Arc<str>>,
-    /// Groups whose committed offsets are known, or that have none.
-    pub(super) groups_with_offsets: BTreeSet<Arc<str>>,
     /// Every coordinator has listed its groups since groups came into view.
     pub(super) knows_groups: bool,
     /// A broker has returned the list of topics.
@@ -65,20 +58,6 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) runs_incident: bool,
     /// Where clients reach each broker.
     pub(super) addresses: BTreeMap<BrokerId, String>,
-    /// Every leader of a log in view has returned its log start offset.
-    pub(super) knows_start_offsets: bool,
-    /// The partitions whose offsets are requested.
-    polled_partitions: Vec<PartitionId>,
-    /// The partitions that have left the view, until their offsets have been returned again.
-    outdated_partitions: BTreeSet<PartitionId>,
-    /// The partitions in view whose leader has not returned a high watermark lately.
-    outdated_high_watermarks: BTreeSet<PartitionId>,
-    /// The replicas whose broker counts as running, but has not returned their log end lately.
-    outdated_log_ends: BTreeSet<(PartitionId, BrokerId)>,
-    /// Topics in view whose log sizes are not known.
-    unsized_topics: BTreeSet<String>,
-    /// The records of each topic in view whose offsets are all known.
-    record_counts: BTreeMap<String, u64>,
     /// How many requests were sent.
     pub(super) request_count: u64,
     /// Every broker in the metadata has answered once, or counts as silent.
@@ -110,23 +89,6 @@ impl AttachedClusterPollStatus {
     pub(super) fn is_missing(&self, kind: AttachedClusterDataKind) -> bool {
         self.attached.missing.iter().any(|missing| missing.kind == kind)
     }
-
-    /// Notes whose offsets are no longer requested, and whose are current again. `polled` is
-    /// sorted.
-    fn note_polled_partitions(&mut self, polled: &[PartitionId], image: &MetadataImage) {
-        let is_polled = |id: &PartitionId| polled.binary_search(id).is_ok();
-        if self.polled_partitions != polled {
-            let before = std::mem::replace(&mut self.polled_partitions, polled.to_vec());
-            self.outdated_partitions.retain(|id| image.partition(*id).is_some());
-            self.outdated_partitions.extend(before.into_iter().filter(|id| !is_polled(id)));
-        }
-
-        if !self.attached.is_loading && !self.outdated_partitions.is_empty() {
-            for id in polled {
-                self.outdated_partitions.remove(id);
-            }
-        }
-    }
 }
 
 /// The observer, its recorded past, and which data is wanted next.
@@ -135,11 +97,14 @@ pub(super) struct AttachedObserverState {
     pub(super) observer: Observer,
     recorder: ClusterStateRecorder,
     pub(super) feed: PolledClusterEventEmitter,
-    pub(super) coverage: AttachedClusterPollStatus,
+    pub(super) poll_status: AttachedClusterPollStatus,
     pub(super) scope: AttachedClusterPollScope,
     pub(super) faults: InjectedFaults,
     pub(super) change_log: ChangeLog,
     load_checks: LoadLogChecks,
+    old_offsets: OldOffsetTracker,
+    /// The cluster is small enough to poll the end of every log.
+    can_poll_all_ends: bool,
     /// The groups in view are those with the greatest lag.
     sorts_by_lag: bool,
     /// The rates of whole topics are in view.
@@ -186,7 +151,7 @@ impl AttachedObserverState {
             servers,
             recorder: ClusterStateRecorder::default(),
             feed: PolledClusterEventEmitter::default(),
-            coverage: AttachedClusterPollStatus {
+            poll_status: AttachedClusterPollStatus {
                 attached,
                 ..AttachedClusterPollStatus::default()
             },
@@ -194,6 +159,8 @@ impl AttachedObserverState {
             faults: InjectedFaults::default(),
             change_log: ChangeLog::default(),
             load_checks: LoadLogChecks::default(),
+            old_offsets: OldOffsetTracker::default(),
+            can_poll_all_ends: true,
             sorts_by_lag: false,
             shows_topic_rates: false,
             polls_everything: false,
@@ -207,7 +174,7 @@ impl AttachedObserverState {
     /// Begins again for a cluster that has replaced the observed one. What callers have requested
     /// stays, and so does the list of what this run has left in the old cluster.
     pub(super) fn forget_cluster(&mut self, name: &str, replacement: ClusterReplacement) {
-        let before = &self.coverage.attached;
+        let before = &self.poll_status.attached;
         let status = AttachedClusterStatus {
             is_locked: before.is_locked,
             is_insecure: before.is_insecure,
@@ -275,8 +242,7 @@ impl AttachedObserverState {
         }
 
         self.change_log.learn_topic_ids(self.observer.metadata_image());
-        self.recorder.record_if_due(&self.observer);
-        self.update_coverage(poller, now_ms);
+        self.finish_update(poller, now_ms);
     }
 
     /// Updates the faults of nodes from what the cluster shows, and passes all active faults to the
@@ -311,24 +277,35 @@ impl AttachedObserverState {
     /// Whether nodes that the node command has taken down may be why there is no controller.
     /// Without one no broker starts, and no dedicated controller is reported.
     pub(super) fn awaits_quorum(&self) -> bool {
-        self.coverage.lacks_controller && self.faults.nodes.down().next().is_some()
+        self.poll_status.lacks_controller && self.faults.nodes.down().next().is_some()
     }
 
-    /// Notes which data the poller has received, and which brokers do not answer.
-    pub(super) fn update_coverage(&mut self, poller: &ClusterPoller, now_ms: u64) {
+    /// Notes which requests are answered and which offsets are old, and then records the state.
+    pub(super) fn finish_update(&mut self, poller: &ClusterPoller, now_ms: u64) {
         let scope = self.compute_poll_scope(now_ms);
-        self.coverage.attached.is_loading = !poller.has_polled_scope(&scope);
-
+        let has_responses = poller.has_polled_scope(&scope);
+        self.poll_status.attached.is_loading = !has_responses;
+        self.poll_status.knows_offsets = poller.scope == scope && poller.has_polled_offsets();
         self.update_connection_status(poller, now_ms);
-        self.update_cluster_coverage(poller);
-        self.update_log_coverage(poller, &scope, now_ms);
-        self.update_group_coverage(poller, now_ms);
+        self.update_poll_status(poller);
+
+        self.old_offsets.set_polled(&scope.partitions, has_responses, &poller.remote.image);
+        let in_view = if self.polls_everything {
+            self.observer.partitions_to_poll()
+        } else {
+            scope.partitions
+        };
+        self.observer.set_old_offsets(self.old_offsets.old_offsets(poller, &in_view, now_ms));
+        self.can_poll_all_ends = poller.can_poll_all_ends();
+        self.observer.set_lacks_topic_rates(!self.can_poll_all_ends);
+
+        self.recorder.record_if_due(&self.observer);
     }
 
     /// Notes when a broker has last answered, and if that is long ago, why none does.
     fn update_connection_status(&mut self, poller: &ClusterPoller, now_ms: u64) {
         let remote = &poller.remote;
-        let coverage = &mut self.coverage;
+        let status = &mut self.poll_status;
 
         // The view stays old until a broker that answers again has also returned the metadata.
         let responses = poller
@@ -336,43 +313,43 @@ impl AttachedObserverState {
             .iter()
             .filter(|(id, _)| !remote.returning_brokers.contains(id))
             .map(|(_, at_ms)| *at_ms);
-        coverage.last_response_ms =
-            responses.chain(remote.metadata_ms).chain(coverage.last_response_ms).max();
-        coverage.request_count = poller.request_count;
-        coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
-        coverage.attached.silent_from_start =
+        status.last_response_ms =
+            responses.chain(remote.metadata_ms).chain(status.last_response_ms).max();
+        status.request_count = poller.request_count;
+        status.is_unreachable = status.last_response_ms.is_none() && poller.is_unreachable();
+        status.attached.silent_from_start =
             self.feed.unresponsive_from_start.iter().copied().collect();
 
         let is_silent = poller.has_lost_contact()
-            || coverage
+            || status
                 .last_response_ms
                 .is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
         let errors =
             if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
-        coverage.attached.is_login_refused =
+        status.attached.is_login_refused =
             errors.iter().any(|(_, error)| error.kind == ClientRequestErrorKind::Authentication);
         if !is_silent || !errors.is_empty() || remote.returning_brokers.is_empty() {
-            coverage.attached.connection_errors =
+            status.attached.connection_errors =
                 errors.into_iter().map(|(address, error)| (address, error.message)).collect();
         }
     }
 
-    /// Notes what is known of the brokers, the controller and the settings, and what is refused.
-    fn update_cluster_coverage(&mut self, poller: &ClusterPoller) {
+    /// Notes what is known of the brokers, the controller and the groups, and what is refused.
+    fn update_poll_status(&mut self, poller: &ClusterPoller) {
         let remote = &poller.remote;
-        let coverage = &mut self.coverage;
+        let status = &mut self.poll_status;
 
-        coverage.attached.missing = poller.missing_data();
-        coverage.attached.has_no_quorum = remote.is_zookeeper;
-        coverage.missing_rights.clone_from(&remote.missing_rights);
+        status.attached.missing = poller.missing_data();
+        status.attached.has_no_quorum = remote.is_zookeeper;
+        status.missing_rights.clone_from(&remote.missing_rights);
 
         let is_known =
             |id: &_| poller.responding.contains_key(id) || poller.unresponsive.contains_key(id);
         let is_unavailable = |kind| remote.unavailable.contains_key(&kind);
-        coverage.knows_quorum = remote.quorum.is_some()
+        status.knows_quorum = remote.quorum.is_some()
             || remote.lacks_controller()
             || is_unavailable(AttachedClusterDataKind::Quorum);
-        coverage.has_compared_brokers = poller.has_compared_brokers();
+        status.has_compared_brokers = poller.has_compared_brokers();
 
         // Only a controller lists reassignments.
         let has_list =
@@ -380,92 +357,27 @@ impl AttachedObserverState {
         let knows_reassignments = has_list
             || remote.lacks_controller()
             || is_unavailable(AttachedClusterDataKind::Reassignments);
-        coverage.is_complete = remote.metadata_ms.is_some()
+        status.is_complete = remote.metadata_ms.is_some()
             && remote.nodes.keys().all(is_known)
-            && coverage.knows_quorum
-            && coverage.has_compared_brokers
+            && status.knows_quorum
+            && status.has_compared_brokers
             && knows_reassignments;
 
-        coverage.has_responding_broker = !poller.responding.is_empty();
-        coverage.lacks_controller = remote.lacks_controller() || !coverage.has_responding_broker;
-        coverage.attached.is_controller_silent = remote.lacks_controller();
-        coverage.knows_disks |= coverage.is_complete && poller.has_polled_disks_and_settings();
-        coverage.settings.clone_from(&remote.settings);
-        coverage.knows_topics = remote.metadata_ms.is_some();
-        coverage.runs_incident = remote.runs_incident;
+        status.has_responding_broker = !poller.responding.is_empty();
+        status.lacks_controller = remote.lacks_controller() || !status.has_responding_broker;
+        status.attached.is_controller_silent = remote.lacks_controller();
+        status.knows_disks |= status.is_complete && poller.has_polled_disks_and_settings();
+        status.knows_groups = poller.has_listed_all_groups();
+        status.unconfirmed_stall_ms = remote.oldest_unconfirmed_stall_ms();
+        status.knows_topics = remote.metadata_ms.is_some();
+        status.runs_incident = remote.runs_incident;
 
         if self.polls_everything {
             let address = |(id, node): (&BrokerId, &PolledBroker)| {
                 (*id, format_host_port(&node.host, node.port))
             };
-            coverage.addresses = remote.nodes.iter().map(address).collect();
-            coverage.knows_start_offsets = remote.knows_start_offsets();
+            status.addresses = remote.nodes.iter().map(address).collect();
         }
-    }
-
-    /// Notes which offsets and sizes of logs are unknown or old, and counts the records of the
-    /// topics in view.
-    fn update_log_coverage(
-        &mut self,
-        poller: &ClusterPoller,
-        scope: &AttachedClusterPollScope,
-        now_ms: u64,
-    ) {
-        let remote = &poller.remote;
-        let coverage = &mut self.coverage;
-
-        coverage.note_polled_partitions(&scope.partitions, &remote.image);
-        coverage.knows_offsets = poller.scope == *scope && poller.has_polled_offsets();
-        coverage.unconfirmed_stall_ms = remote.oldest_unconfirmed_stall_ms();
-
-        let in_view = self.observer.partitions_to_poll().into_iter();
-        coverage.outdated_high_watermarks =
-            in_view.filter(|id| poller.is_high_watermark_outdated(*id, now_ms)).collect();
-
-        let unpolled_leaders = coverage
-            .outdated_high_watermarks
-            .iter()
-            .filter_map(|id| Some((*id, remote.leader_without_log_end(*id)?)));
-        let outdated = remote.outdated_log_ends.iter().copied().chain(unpolled_leaders);
-        coverage.outdated_log_ends =
-            outdated.filter(|(_, broker)| poller.responding.contains_key(broker)).collect();
-
-        let is_current = |id: PartitionId| {
-            let is_polled = scope.partitions.binary_search(&id).is_ok()
-                && !coverage.outdated_partitions.contains(&id);
-            is_polled && !poller.is_high_watermark_outdated(id, now_ms)
-        };
-        let record_count =
-            |name: &String| Some((name.clone(), remote.count_records(name, is_current)?));
-        coverage.record_counts = self.scope.topics.iter().filter_map(record_count).collect();
-
-        let without_sizes = self.scope.topics.iter().filter(|name| !remote.knows_log_sizes(name));
-        coverage.unsized_topics = without_sizes.cloned().collect();
-    }
-
-    /// Notes of which groups the members and the offsets are known, and which of those are old.
-    fn update_group_coverage(&mut self, poller: &ClusterPoller, now_ms: u64) {
-        let coverage = &mut self.coverage;
-        let groups = || poller.remote.groups.values().flatten();
-        coverage.knows_groups = poller.has_listed_all_groups();
-
-        let described = groups().filter(|(_, group)| group.described_ms.is_some());
-        coverage.described_groups = described.map(|(name, _)| Arc::clone(name)).collect();
-        let outdated = groups()
-            .filter(|(_, group)| group.described_ms.is_some_and(|at_ms| at_ms + STALE_MS < now_ms));
-        coverage.outdated_groups = outdated.map(|(name, _)| Arc::clone(name)).collect();
-
-        let awaits_offsets = |group: &AttachedClusterGroup| {
-            group.offsets_ms.is_none() && poller.can_fetch_offsets(group.kind)
-        };
-        let measured = groups().filter(|(_, group)| !awaits_offsets(group));
-        coverage.groups_with_offsets = measured.map(|(name, _)| Arc::clone(name)).collect();
-        coverage.attached.unmeasured_groups =
-            groups().filter(|(_, group)| awaits_offsets(group)).count();
-
-        let lags = coverage.groups_with_offsets.iter().map(|name| self.observer.group_lag(name));
-        coverage.attached.stale_groups =
-            lags.filter(|lag| matches!(lag, Measured::Old { .. })).count();
     }
 
     /// Polls the data that decides a predicate from now on. Returns an id for `unwatch_predicate`.
@@ -473,7 +385,7 @@ impl AttachedObserverState {
         self.last_predicate_id += 1;
         self.predicates.push(AwaitedPredicate { id: self.last_predicate_id, predicate });
         // No response has arrived since.
-        self.coverage.attached.is_loading = true;
+        self.poll_status.attached.is_loading = true;
         self.last_predicate_id
     }
 
@@ -521,6 +433,7 @@ impl AttachedObserverState {
         partitions.extend(self.feed.unconfirmed_elections.partitions());
         partitions.extend(self.load_checks.partitions(now_ms));
         partitions.extend(self.partitions_of_topics_in_view());
+        partitions.extend(self.observer.partitions_read_by(&self.groups_that_need_log_starts()));
         partitions.sort();
         partitions.dedup();
 
@@ -560,6 +473,17 @@ impl AttachedObserverState {
         }
     }
 
+    /// The groups of the awaited predicates that compare committed offsets with the starts of logs.
+    fn groups_that_need_log_starts(&self) -> Vec<Arc<str>> {
+        let groups = self.predicates.iter().filter_map(|watched| match &watched.predicate {
+            ClusterPredicate::GroupMetric { metric: GroupMetric::Expired, group, .. } => {
+                Some(Arc::from(group.as_str()))
+            }
+            _ => None,
+        });
+        groups.collect()
+    }
+
     /// The partitions of as many topics in view as fit into [`COUNTED_PARTITIONS_MAX`], the
     /// selected one first.
     fn partitions_of_topics_in_view(&self) -> Vec<PartitionId> {
@@ -581,64 +505,31 @@ impl AttachedObserverState {
         self.recorder.to_recording(&self.observer)
     }
 
-    /// The view of the present, or of the requested moment of the recording, without the values
-    /// that are unknown or old. What a view of the present shows is polled from now on.
+    /// The view of the present, or of the requested moment of the recording. What a view of the
+    /// present shows is polled from now on.
     pub(super) fn build_view(&mut self, request: &ViewRequest, now_ms: u64) -> ClusterView {
         let past = request
             .at_ms
             .and_then(|at_ms| self.recorder.view_at(&mut self.observer, request, at_ms));
-        let is_present = past.is_none();
         let mut view = past.unwrap_or_else(|| {
             let recorded = self.recorder.range_until_now();
-            ClusterView { recorded, ..self.observer.view(request) }
+            let view = ClusterView { recorded, ..self.observer.view(request) };
+            self.record_data_in_view(request, &view);
+            view
         });
 
-        if is_present {
-            self.record_data_in_view(request, &view);
-            self.mask_outdated_offsets(&mut view);
-            for row in view.topics.iter_mut().flat_map(|topics| &mut topics.rows) {
-                row.records = self.coverage.record_counts.get(&*row.name).copied();
-            }
-        }
-
-        let summaries = view
-            .group_summaries
-            .iter_mut()
-            .flat_map(|groups| &mut groups.rows)
-            .map(|group| &mut group.row);
-        self.mask_unknown_group_values(
-            view.groups.iter_mut().flat_map(|groups| &mut groups.rows).chain(summaries),
-            is_present,
-        );
-        if is_present
-            && let Some(groups) = &mut view.groups
-            && let Some(detail) = &mut groups.detail
-        {
-            self.mask_outdated_commits(detail);
-        }
-
-        if !can_poll_all_ends(&view) {
-            for row in view.rows.rows.iter_mut().filter(|row| row.summary.is_some()) {
-                row.records_per_s = None;
-            }
-        }
-        if let Some(topics) = &mut view.topics {
-            self.mask_unknown_topic_values(topics);
-        }
-        if let Some(detail) = &mut view.partition_detail {
-            // If the cluster does not return `min.insync.replicas`, it counts as 0.
-            let setting = self.topic_setting(&detail.name.topic, MIN_ISR);
-            let min_isr = setting.and_then(|value| value.parse::<usize>().ok()).unwrap_or(0);
-            let limit = detail.replicas.len().max(detail.min_isr as usize);
-            detail.min_isr = u32::try_from(min_isr.min(limit)).unwrap_or(0);
-        }
-
+        // The observer knows what was missing at the time of the view.
+        let AttachedClusterStatus { missing, unmeasured_groups, stale_groups, .. } =
+            view.host.attached.take().unwrap_or_default();
         let last_response_age_ms = self
-            .coverage
+            .poll_status
             .last_response_ms
             .map(|last_response_ms| now_ms.saturating_sub(last_response_ms));
         view.host.can.faults = self.faults.node_command.is_some();
         view.host.attached = Some(AttachedClusterStatus {
+            missing,
+            unmeasured_groups,
+            stale_groups,
             last_response_age_ms,
             cuts_links: self.faults.node_command.as_ref().is_some_and(NodeCommand::cuts_links),
             restart_progress: self
@@ -647,14 +538,14 @@ impl AttachedObserverState {
                 .as_ref()
                 .and_then(|restart| restart.progress.clone()),
             fault_prompt: self.faults.prompt().cloned(),
-            ..self.coverage.attached.clone()
+            ..self.poll_status.attached.clone()
         });
         view
     }
 
     /// The value that the cluster has last returned for a setting of a topic.
     pub(super) fn topic_setting(&self, topic: &str, name: &str) -> Option<&str> {
-        let settings = self.coverage.settings.get(topic)?;
+        let settings = self.observer.topic_settings(topic)?;
         settings.iter().find(|setting| setting.name == name)?.value.as_deref()
     }
 
@@ -692,7 +583,7 @@ impl AttachedObserverState {
             matches!(request.sort, TopicSort::Records | TopicSort::Lag | TopicSort::Rate)
         });
         self.shows_topic_rates = (request.group_summaries.is_some() || sorts_topics_by_offsets)
-            && can_poll_all_ends(view);
+            && self.can_poll_all_ends;
         self.sorts_by_lag = self.shows_topic_rates
             || request.group_summary_order != GroupSummaryOrder::default()
             || request
@@ -725,167 +616,9 @@ impl AttachedObserverState {
         };
 
         // What is requested from now on is not answered yet.
-        self.coverage.attached.is_loading |= self.scope != scope;
+        self.poll_status.attached.is_loading |= self.scope != scope;
         self.scope = scope;
     }
-
-    /// Removes the offsets that their broker no longer returns, and those of partitions that have
-    /// come back into view: they are from the last time that those were shown.
-    fn mask_outdated_offsets(&self, view: &mut ClusterView) {
-        let image = self.observer.metadata_image();
-        let coverage = &self.coverage;
-        let id_of = |name: &PartitionName| {
-            image.topic_ids.get(&*name.topic).map(|topic| PartitionId::new(*topic, name.partition))
-        };
-        let lacks_high_watermark = |id: PartitionId| {
-            coverage.outdated_partitions.contains(&id)
-                || coverage.outdated_high_watermarks.contains(&id)
-        };
-        // The last log end of a broker that starts is from before its outage.
-        let is_starting = |broker| self.feed.state_of(broker) == Some(&BrokerState::Starting);
-        let lacks_log_end = |id: PartitionId, broker: BrokerId| {
-            view.health.is_only_silent(broker)
-                || is_starting(broker)
-                || coverage.outdated_partitions.contains(&id)
-                || coverage.outdated_log_ends.contains(&(id, broker))
-        };
-
-        for row in &mut view.rows.rows {
-            let Some(id) = id_of(&row.name) else { continue };
-            if lacks_high_watermark(id) {
-                row.high_watermark = None;
-                row.records_per_s = None;
-            }
-            for replica in
-                row.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker))
-            {
-                *replica = ReplicaView {
-                    role: without_progress(replica.role),
-                    log_end: None,
-                    behind: 0,
-                    // A replica that had caught up since would be in the ISR.
-                    last_caught_up: if replica.in_isr { None } else { replica.last_caught_up },
-                    to_truncate: 0,
-                    ..*replica
-                };
-            }
-        }
-
-        let of_scene = view
-            .scene
-            .iter_mut()
-            .flat_map(|scene| &mut scene.partitions)
-            .map(|(partition, _)| partition);
-        for detail in view.partition_detail.as_deref_mut().into_iter().chain(of_scene) {
-            let Some(id) = id_of(&detail.name) else { continue };
-            if lacks_high_watermark(id) {
-                detail.high_watermark = None;
-                detail.records_per_s = None;
-            }
-            for replica in
-                detail.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker))
-            {
-                replica.role = without_progress(replica.role);
-                replica.log_end = None;
-                replica.behind = 0;
-                replica.last_caught_up.take_if(|_| replica.in_isr);
-                replica.diverges_at = None;
-            }
-        }
-    }
-
-    /// Removes the committed offsets of a group that has come back into view. Without a coordinator
-    /// they stay, beside that mark.
-    fn mask_outdated_commits(&self, detail: &mut GroupDetail) {
-        if detail.state != GroupState::NoCoordinator
-            && self.observer.has_stale_offsets(&detail.name)
-        {
-            for partition in &mut detail.partitions {
-                partition.committed = None;
-                partition.age_ms = Measured::Unknown;
-            }
-        }
-    }
-
-    /// Removes unknown values of groups, which would show as zeros.
-    fn mask_unknown_group_values<'a>(
-        &self,
-        rows: impl Iterator<Item = &'a mut GroupRow>,
-        is_present: bool,
-    ) {
-        let is_available = !self.coverage.is_missing(AttachedClusterDataKind::Groups)
-            && !self.coverage.is_missing(AttachedClusterDataKind::Offsets);
-
-        for row in rows {
-            // No response is to be expected without a coordinator, or without the right to it.
-            let has_coordinator = row.state != GroupState::NoCoordinator;
-            let missing = if is_present && is_available && has_coordinator {
-                Measured::Awaited
-            } else {
-                Measured::Unknown
-            };
-
-            if is_present {
-                row.lag = match self.observer.group_lag(&row.name) {
-                    old @ Measured::Old { .. } => old,
-                    Measured::Awaited => missing,
-                    _ if !self.coverage.groups_with_offsets.contains(&row.name) => missing,
-                    lag => lag,
-                };
-            }
-
-            let is_outdated =
-                is_present && has_coordinator && self.coverage.outdated_groups.contains(&row.name);
-            if is_outdated || !self.coverage.described_groups.contains(&row.name) {
-                row.members = missing;
-            }
-        }
-    }
-
-    /// Removes unknown values of topics, and adds the settings that the cluster returns.
-    fn mask_unknown_topic_values(&self, topics: &mut TopicListView) {
-        let has_sizes = !self.coverage.is_missing(AttachedClusterDataKind::Sizes);
-        let is_sized = |name: &str| has_sizes && !self.coverage.unsized_topics.contains(name);
-
-        let details = topics.detail.iter_mut().map(|detail| &mut detail.row);
-        for row in topics.rows.iter_mut().chain(details) {
-            if !is_sized(&row.name) {
-                row.bytes = None;
-            }
-
-            let settings = self.coverage.settings.get(&*row.name);
-            row.has_settings = settings.is_some();
-            let own = settings.into_iter().flat_map(|settings| settings.iter());
-            let own = own.filter(|setting| setting.set_by == TopicConfigSourceView::Topic).count();
-            row.changed = u32::try_from(own).unwrap_or(u32::MAX);
-        }
-
-        // A total would be too small without the size of one topic.
-        if !has_sizes || topics.rows.iter().any(|row| row.bytes.is_none()) {
-            topics.own.bytes = None;
-            topics.internal.bytes = None;
-        }
-
-        if let Some(detail) = &mut topics.detail {
-            detail.settings = match self.coverage.settings.get(&*detail.row.name) {
-                Some(settings) => settings.to_vec(),
-                None => Vec::new(),
-            };
-        }
-    }
-}
-
-/// The status of a replica whose log end is too old to show that it fetches.
-fn without_progress(status: ReplicaSyncStatus) -> ReplicaSyncStatus {
-    if status == ReplicaSyncStatus::CatchingUp { ReplicaSyncStatus::OutOfSync } else { status }
-}
-
-/// Whether the ends of all logs can be requested every few seconds. In a larger cluster that would
-/// delay the rows in view.
-fn can_poll_all_ends(view: &ClusterView) -> bool {
-    const PARTITIONS_MAX: u32 = 15_000;
-    const BROKERS_MAX: usize = 20;
-    view.totals.partitions <= PARTITIONS_MAX && view.brokers.len() <= BROKERS_MAX
 }
 
 /// The brokers that do not answer, and why.

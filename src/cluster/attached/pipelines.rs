@@ -18,7 +18,7 @@ impl AttachedCluster {
         let now_ms = self.inner.now_ms();
         let mut observed = self.inner.lock_state();
         observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
-        observed.coverage.attached.is_loading = true;
+        observed.poll_status.attached.is_loading = true;
         drop(observed);
         self.wait_for_responses();
 

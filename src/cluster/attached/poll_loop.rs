@@ -100,15 +100,15 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDrive
                 ));
 
                 let mut observed = inner.lock_state();
-                observed.coverage.awaits_token = driver.awaits_token();
+                observed.poll_status.awaits_token = driver.awaits_token();
 
                 // Until a broker answers, the first responses belong to the setup too.
                 let is_first_contact = driver.client.responding.is_empty();
                 let setup_bytes =
                     if is_first_contact { driver.received_bytes() } else { driver.setup_bytes() };
-                if setup_bytes != last_setup_bytes || observed.coverage.awaits_token {
+                if setup_bytes != last_setup_bytes || observed.poll_status.awaits_token {
                     last_setup_bytes = setup_bytes;
-                    observed.coverage.connection_progress_ms = inner.now_ms();
+                    observed.poll_status.connection_progress_ms = inner.now_ms();
                 }
 
                 observed.update(&mut driver.client, &inner.workload, inner.now_ms());

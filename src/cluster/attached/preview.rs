@@ -426,17 +426,17 @@ impl AttachedObserverState {
             return None;
         }
 
-        let coverage = &self.coverage;
+        let status = &self.poll_status;
         let lacks_quorum =
-            coverage.attached.has_no_quorum || coverage.is_missing(AttachedClusterDataKind::Quorum);
-        let text = if coverage.is_missing(AttachedClusterDataKind::Groups) {
+            status.attached.has_no_quorum || status.is_missing(AttachedClusterDataKind::Quorum);
+        let text = if status.is_missing(AttachedClusterDataKind::Groups) {
             "Its consumer groups are not known: Describe on the groups shows them"
-        } else if lacks_quorum && coverage.is_missing(AttachedClusterDataKind::Reassignments) {
+        } else if lacks_quorum && status.is_missing(AttachedClusterDataKind::Reassignments) {
             // A cluster omits groups that the client may not describe, without an error.
             "Other groups may read it: Describe on the cluster shows all"
-        } else if !coverage.knows_groups {
+        } else if !status.knows_groups {
             "Its consumer groups are not known yet"
-        } else if coverage.attached.unmeasured_groups > 0 {
+        } else if self.observer.unmeasured_group_count() > 0 {
             "Not all consumer groups have been checked yet"
         } else {
             return None;
@@ -449,7 +449,7 @@ impl AttachedObserverState {
     /// The options for Kafka's own tools, with the address that the console's header shows.
     pub(super) fn kafka_tool_options(&self) -> String {
         let mut host = self.observer.cluster_info();
-        host.attached = Some(self.coverage.attached.clone());
+        host.attached = Some(self.poll_status.attached.clone());
         host.kafka_tool_options(&self.observer.broker_cards(0))
     }
 }
@@ -466,7 +466,7 @@ impl AttachedCluster {
         preview.users.extend(observed.unknown_consumers_warning(command));
 
         // Groups are requested from now on, and are not known yet.
-        observed.coverage.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
+        observed.poll_status.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
         observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
         Some(preview)
     }

@@ -121,7 +121,7 @@ fn describe_consequences(inner: &AttachedClusterInner, faults: &[String]) -> Str
 impl AttachedCluster {
     /// The last time that another cluster has taken the place of the observed one.
     pub(super) fn replacement(&self) -> Option<ClusterReplacement> {
-        self.inner.lock_state().coverage.attached.replacement.clone()
+        self.inner.lock_state().poll_status.attached.replacement.clone()
     }
 
     /// Why nothing may be changed any more, if the first cluster was replaced.

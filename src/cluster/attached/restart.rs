@@ -71,7 +71,7 @@ impl AttachedObserverState {
         if !self.is_responsive(broker) || is_fenced {
             return Some(Backlog::NoResponse);
         }
-        if self.coverage.lacks_controller {
+        if self.poll_status.lacks_controller {
             return Some(Backlog::NoController);
         }
 
@@ -96,7 +96,7 @@ impl AttachedObserverState {
         if self.change_log.is_closed {
             return Some("kafkarium is ending");
         }
-        if self.coverage.attached.replacement.is_some() {
+        if self.poll_status.attached.replacement.is_some() {
             return Some("another cluster has replaced this one");
         }
         self.faults.restart.as_ref()?.is_cancelled.then_some("it was cancelled")

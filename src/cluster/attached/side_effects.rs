@@ -78,7 +78,7 @@ impl AttachedCluster {
 impl AttachedObserverState {
     /// Whether the cluster is known to have no group of this name.
     fn lacks_group(&self, name: &str) -> bool {
-        self.coverage.knows_groups
+        self.poll_status.knows_groups
             && self.observer.group_names(usize::MAX).iter().all(|known| **known != *name)
     }
 
@@ -114,7 +114,7 @@ impl AttachedObserverState {
     /// with a value of the user's, or a new topic, unless it opens a transaction.
     fn preview_write(&self, produce: &ProduceRecordsCommandArgs) -> Option<DeleteCommandPreview> {
         let ProduceRecordsCommandArgs { topic, records, .. } = produce;
-        let is_new = self.coverage.knows_topics
+        let is_new = self.poll_status.knows_topics
             && self.observer.metadata_image().topic_by_name(topic).is_none();
         let count = records.count.unwrap_or(1);
 

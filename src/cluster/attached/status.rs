@@ -33,7 +33,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> ClusterStatus {
 
     let mut not_seen = Vec::new();
     for unseen in &connection.missing {
-        let right = observed.coverage.missing_rights.get(&unseen.kind);
+        let right = observed.poll_status.missing_rights.get(&unseen.kind);
         not_seen.push(UnseenPart {
             part: unseen.kind.label().to_owned(),
             why: unseen.reason.clone(),
@@ -65,7 +65,7 @@ impl AttachedCluster {
     /// The status, after the responses about disks and high watermarks.
     pub fn status(&self) -> ClusterStatus {
         self.inner.wait_until(DISKS_TIMEOUT, |observed| {
-            observed.coverage.knows_disks || !observed.coverage.is_complete
+            observed.poll_status.knows_disks || !observed.poll_status.is_complete
         });
         self.observe_high_watermarks();
         cluster_status(self)
@@ -75,7 +75,7 @@ impl AttachedCluster {
     /// if neither is so after [`QUORUM_TIMEOUT`].
     pub(super) fn wait_for_quorum(&self) -> bool {
         self.inner.wait_until(QUORUM_TIMEOUT, |observed| {
-            observed.coverage.knows_quorum || !observed.coverage.has_responding_broker
+            observed.poll_status.knows_quorum || !observed.poll_status.has_responding_broker
         })
     }
 
@@ -87,15 +87,15 @@ impl AttachedCluster {
 
         // A view selects the partitions whose offsets are requested.
         self.inner.lock_state().build_view(&ViewRequest::default(), self.inner.now_ms());
-        self.inner.lock_state().coverage.knows_offsets = false;
+        self.inner.lock_state().poll_status.knows_offsets = false;
         self.inner.wait_until(timeout, |observed| {
-            observed.coverage.knows_offsets || !observed.coverage.has_responding_broker
+            observed.poll_status.knows_offsets || !observed.poll_status.has_responding_broker
         });
 
         // A busy cluster always has newer uncommitted records.
         let now_ms = self.inner.now_ms();
         self.inner.wait_until(timeout, |observed| {
-            observed.coverage.unconfirmed_stall_ms.is_none_or(|since_ms| since_ms > now_ms)
+            observed.poll_status.unconfirmed_stall_ms.is_none_or(|since_ms| since_ms > now_ms)
         });
     }
 
@@ -111,8 +111,8 @@ impl AttachedCluster {
 
         self.inner.wait_until(limit, |observed| {
             let is_settled = self.inner.now_ms() >= started_ms + STALL_TREND_MS
-                && !observed.coverage.attached.is_loading;
-            let is_unreachable = observed.coverage.last_response_ms.is_none();
+                && !observed.poll_status.attached.is_loading;
+            let is_unreachable = observed.poll_status.last_response_ms.is_none();
             is_unreachable
                 || (duration.is_none() && is_settled && !observed.observer.any_group_has_lag())
         });

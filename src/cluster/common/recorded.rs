@@ -13,9 +13,9 @@ use kafkarium_observer::observation::Observer;
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, ConsoleReader, HostCapabilities,
-    PredictedCommandEffect, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
-    ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ClusterHostView, ClusterView, ConsoleBackend, ConsoleCommandReply, ConsoleReader,
+    HostCapabilities, PredictedCommandEffect, SubmittedCommandId, TailId, TailUpdate, TopicSummary,
+    TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 
@@ -76,8 +76,9 @@ impl ConsoleBackend for PlaybackBackend {
         });
 
         // An earlier view has the name and the capabilities of the recorded host, which do not
-        // apply to a playback.
-        view.host = self.present.cluster_info();
+        // apply to a playback. What that host has lacked at the time does.
+        let attached = view.host.attached.take();
+        view.host = ClusterHostView { attached, ..self.present.cluster_info() };
         Arc::new(view)
     }
 

@@ -242,7 +242,7 @@ fn predicate_results_name_the_observed_value() {
             let committed = vec![(orders(0), 5)];
             let share_stats =
                 Some(ShareRecordCounts { available: 3, acquired: 0, acknowledged: 9, archived: 1 });
-            let members = 2;
+            let members = Some(2);
             let generation = Some(7);
             let lag = None;
             let is_share_group = true;

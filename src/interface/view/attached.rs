@@ -6,6 +6,7 @@
 //! Not here: the data itself, which is the same as for a hosted cluster.
 
 use kafkarium_protocol::ids::BrokerId;
+use serde::{Deserialize, Serialize};
 
 /// The state of the connection to an attached cluster: whether it may be changed, the age of its
 /// data, and what is missing.
@@ -71,7 +72,7 @@ pub struct FaultPrompt {
 }
 
 /// Data that is missing.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct UnavailableClusterData {
     pub kind: AttachedClusterDataKind,
     /// The reason, as Kafka's error if there is one: `CLUSTER_AUTHORIZATION_FAILED`.
@@ -82,7 +83,7 @@ pub struct UnavailableClusterData {
 }
 
 /// Kinds of data that a cluster may refuse.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AttachedClusterDataKind {
     /// The topics themselves.
     Topics,

@@ -148,7 +148,7 @@ pub struct TopicConfigRow {
 }
 
 /// Where a value was set.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TopicConfigSourceView {
     Topic,
     /// On the brokers, while they run.

@@ -97,7 +97,8 @@ pub(super) fn measure(groups: &mut [ListedGroup], transport: &mut dyn Transport)
             offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
         let mut total = TotalLag::of(lags);
 
-        let lacks_commit = uncommitted.get(name).into_iter().flatten().any(|at| unread.contains(at));
+        let lacks_commit =
+            uncommitted.get(name).into_iter().flatten().any(|at| unread.contains(at));
         total.is_incomplete |= lacks_commit && total.records.is_some();
         found.lags.insert(name.clone(), total);
     }

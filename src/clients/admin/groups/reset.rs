@@ -3,13 +3,13 @@
 //! Invariants: it shows the present and the new offset of each partition, and changes them only
 //! with `--execute`. It refuses a group with members, because their next commit would overwrite the
 //! offsets. The new offsets are computed once, so that a repeated commit does not move a group by
-//! `+N` twice. If only some are committed, the failure says which. `+N` and `-N` never count from a
+//! `+N` twice. If only some are committed, the failure says which. A shift never counts from a
 //! start offset that the group is known to have passed.
 
 use super::super::{AdminError, Transport, format_if_known, last_records, topics, with_retries};
 use super::{
-    GroupOffsets, OffsetsByPartition, RefusedOffsets, commit_offsets, describe,
-    find_coordinator, share_groups,
+    GroupOffsets, OffsetsByPartition, RefusedOffsets, commit_offsets, describe, find_coordinator,
+    share_groups,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafkarium_base::format::{format_counted_noun, format_table};

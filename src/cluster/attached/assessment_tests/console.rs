@@ -9,6 +9,7 @@ use kafkarium_client::{
 };
 use kafkarium_command::predicate::{ClusterPredicate, PredicateResult};
 use kafkarium_faults::CLIENTS;
+use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_sim::assessment::AssessedConsole;
 use kafkarium_sim::world::{World, wall_time};
@@ -33,13 +34,15 @@ struct PendingPoll {
 /// A console that sees only the responses to its requests.
 pub(crate) struct AttachedConsole {
     poller: ClusterPoller,
-    state: AttachedObserverState,
+    pub(crate) state: AttachedObserverState,
     pending: Vec<PendingPoll>,
     /// The requests whose connection was refused, by their id in the poller.
     refused: Vec<u64>,
     /// Chooses the bootstrap server, as in the driver of a real console.
     rotation: AddressRotation,
     next_poll_ms: u64,
+    /// Changes each response, for a cluster that answers in another way than ours.
+    pub(crate) edit_response: fn(&mut Response),
 }
 
 fn connection_refused() -> ClientRequestResult {
@@ -69,6 +72,7 @@ impl AttachedConsole {
             refused: Vec::new(),
             rotation: AddressRotation::default(),
             next_poll_ms: 0,
+            edit_response: |_| {},
         }
     }
 
@@ -81,7 +85,10 @@ impl AttachedConsole {
 
         self.pending.retain(|poll| {
             let result = match poll.sent.and_then(|sent| world.take_admin_response(sent)) {
-                Some(Some(response)) => ClientRequestResult::Response(Box::new(response)),
+                Some(Some(mut response)) => {
+                    (self.edit_response)(&mut response);
+                    ClientRequestResult::Response(Box::new(response))
+                }
                 Some(None) => connection_refused(),
                 None if poll.sent.is_some()
                     && poll.incarnation != listening_incarnation(world, poll.broker) =>
@@ -168,7 +175,7 @@ impl AssessedConsole for AttachedConsole {
             now_ms,
             wall_time(world.now).0,
         );
-        state.update_coverage(&self.poller, now_ms);
+        state.finish_update(&self.poller, now_ms);
         self.poller.set_scope(state.compute_poll_scope(now_ms));
         self.send(world);
     }

@@ -6,7 +6,9 @@ mod consoles;
 mod findings;
 mod groups;
 mod lasting;
+mod share_groups;
 mod silence;
+mod unknown_values;
 
 use consoles::{ConsoleAnswer, ObservedSimulation};
 use kafkarium_command::predicate::ClusterFacts;

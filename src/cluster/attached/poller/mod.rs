@@ -437,23 +437,34 @@ impl ClusterPoller {
         self.responding.keys().flat_map(kinds).all(|kind| self.has_polled(kind))
     }
 
-    /// Whether a partition's leader answers, and has not returned its high watermark lately. A new
-    /// leader refuses that request until it has committed all records of its predecessor (KIP-207).
-    pub(super) fn is_high_watermark_outdated(&self, id: PartitionId, now_ms: u64) -> bool {
+    /// Those of some partitions whose leader answers, and has not returned their high watermark
+    /// lately. A new leader refuses that request until it has committed all records of its
+    /// predecessor (KIP-207).
+    pub(super) fn with_old_high_watermark(
+        &self,
+        partitions: &[PartitionId],
+        now_ms: u64,
+    ) -> BTreeSet<PartitionId> {
         const MISSED_POLLS: u64 = 3;
         const AGE_MIN_MS: u64 = 10_000;
 
-        let leader = self.remote.image.partition(id).and_then(|state| state.leader);
-        let Some(leader) = leader else { return false };
-        let Some(polled_ms) = self.remote.high_watermark_polled_ms(id) else { return false };
-        if !self.responding.contains_key(&leader) {
-            return false;
+        // The period takes a pass over the scope, so it is computed only if one of them is old.
+        let mut period_ms = None;
+        let mut old = BTreeSet::new();
+        for &id in partitions {
+            if let Some(polled_ms) = self.remote.high_watermark_polled_ms(id)
+                && now_ms > polled_ms + AGE_MIN_MS
+                && let Some(leader) = self.remote.image.partition(id).and_then(|state| state.leader)
+                && self.responding.contains_key(&leader)
+            {
+                let period_ms =
+                    *period_ms.get_or_insert_with(|| self.offsets_period_ms(leader, now_ms));
+                if now_ms > polled_ms + MISSED_POLLS * period_ms {
+                    old.insert(id);
+                }
+            }
         }
-
-        // This runs for each partition in view, so the period is computed only for the few old
-        // ones.
-        now_ms > polled_ms + AGE_MIN_MS
-            && now_ms > polled_ms + MISSED_POLLS * self.offsets_period_ms(leader, now_ms)
+        old
     }
 
     /// The requests that can find the address of a broker that has replicas, and that the metadata
@@ -523,6 +534,14 @@ impl ClusterPoller {
     pub(super) fn can_fetch_offsets(&self, kind: DescribedGroupType) -> bool {
         kind.commits_offsets()
             || !self.unsupported.contains(PollKind::ShareStartOffsets(BrokerId(0)).name())
+    }
+
+    /// Whether the ends of all logs can be requested every few seconds. In a larger cluster that
+    /// would delay the rows in view.
+    pub(super) fn can_poll_all_ends(&self) -> bool {
+        const PARTITIONS_MAX: u64 = 15_000;
+        const BROKERS_MAX: usize = 20;
+        self.partition_count() <= PARTITIONS_MAX && self.remote.nodes.len() <= BROKERS_MAX
     }
 
     fn partition_count(&self) -> u64 {

@@ -179,7 +179,13 @@ impl PollKind {
                     )
             }
             PollKind::EndOffsets(_) => metric == Some(PartitionMetric::LogEndOffset),
-            PollKind::StartOffsets(_) => metric == Some(PartitionMetric::LogStartOffset),
+            PollKind::StartOffsets(_) => {
+                metric == Some(PartitionMetric::LogStartOffset)
+                    || matches!(
+                        predicate,
+                        ClusterPredicate::GroupMetric { metric: GroupMetric::Expired, .. }
+                    )
+            }
 
             PollKind::Groups(_)
             | PollKind::ClassicGroups(_)

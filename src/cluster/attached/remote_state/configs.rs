@@ -7,68 +7,34 @@ use kafka_protocol::messages::describe_configs_response::{
 };
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_base::config::{ClusterConfig, Timing, TopicConfig};
-use kafkarium_base::config_def::ConfigScope;
-use kafkarium_base::config_table;
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::record::ConfigResource;
+use kafkarium_observer::observation::polled_topic_setting;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::requests::TOPIC_RESOURCE;
 use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, TopicConfigSourceView};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::collections::BTreeMap;
 
 /// Kafka's `DescribeConfigsResponse.ConfigSource`.
 const TOPIC_CONFIG: i8 = 1;
 const DYNAMIC_BROKER_CONFIG: i8 = 2;
 const DYNAMIC_DEFAULT_BROKER_CONFIG: i8 = 3;
 const STATIC_BROKER_CONFIG: i8 = 4;
-/// The most names that are not Kafka's own: a service has a handful.
-const UNKNOWN_NAMES_MAX: usize = 1_000;
 
 /// How many replicas have to be in sync for a write.
 pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 
-/// Interns the name of a setting that is not in our table, for the lifetime of the process.
-fn intern_name(name: &str) -> Option<&'static str> {
-    static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(known) = names.get(name) {
-        return Some(known);
-    }
-    if names.len() >= UNKNOWN_NAMES_MAX {
-        return None;
-    }
-
-    let name: &'static str = Box::leak(name.to_owned().into_boxed_str());
-    names.insert(name);
-    Some(name)
-}
-
-/// What a setting means in Kafka: the text after the semicolon is about our own brokers.
-fn strip_kafkarium_note(doc: &'static str) -> &'static str {
-    doc.split(';').next().unwrap_or(doc).trim_end_matches('.')
-}
-
 fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicConfigRow> {
-    let def = config_table::find_config_def(ConfigScope::Topic, entry.name.as_str());
     // Secrets are not shown, even if the cluster returns them.
     let value =
         if entry.is_sensitive { None } else { entry.value.as_ref().map(ToString::to_string) };
-
-    Some(TopicConfigRow {
-        name: def.map(|def| def.name).or_else(|| intern_name(entry.name.as_str()))?,
-        value,
-        set_by: match entry.config_source {
-            TOPIC_CONFIG => TopicConfigSourceView::Topic,
-            DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG => TopicConfigSourceView::Brokers,
-            STATIC_BROKER_CONFIG => TopicConfigSourceView::Start,
-            _ => TopicConfigSourceView::Default,
-        },
-        default: def.and_then(|def| def.default),
-        doc: def.map_or("A setting of this service, not of Kafka's own", |def| {
-            strip_kafkarium_note(def.doc)
-        }),
-    })
+    let set_by = match entry.config_source {
+        TOPIC_CONFIG => TopicConfigSourceView::Topic,
+        DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG => TopicConfigSourceView::Brokers,
+        STATIC_BROKER_CONFIG => TopicConfigSourceView::Start,
+        _ => TopicConfigSourceView::Default,
+    };
+    polled_topic_setting(entry.name.as_str(), value, set_by)
 }
 
 /// The value of a setting in a sentence.
@@ -144,7 +110,11 @@ impl PolledClusterState {
         let mut settings: Vec<TopicConfigRow> =
             result.configs.iter().filter_map(to_topic_setting).collect();
         settings.sort_by_key(|setting| (setting.set_by, setting.name));
-        if let Some(before) = self.settings.insert(name.clone(), settings.as_slice().into()) {
+
+        // Recorded states share the settings until they change.
+        if self.settings.get(&name).is_none_or(|known| **known != *settings)
+            && let Some(before) = self.settings.insert(name.clone(), settings.as_slice().into())
+        {
             self.note_config_changes(&name, &before, &settings);
         }
 

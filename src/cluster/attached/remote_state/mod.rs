@@ -1,8 +1,9 @@
 //! The responses of the brokers, in the form that the observer takes: metadata as an image, and the
 //! replicas of each broker.
 //!
-//! Invariants: no value is invented. Data that no broker has returned is left out, with the reason
-//! in [`PolledClusterState::unavailable`]. A late response never returns a partition to an earlier
+//! Invariants: a replica's report has 0 for a start or a size that no broker has returned, and
+//! comes with the list of the known ones. Refused data has its reason in
+//! [`PolledClusterState::unavailable`]. A late response never returns a partition to an earlier
 //! leader epoch (KIP-320).
 //!
 //! Not here: requests (`poller`), and the events that follow from differences (`feed`).
@@ -30,7 +31,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{ReplicaRole, ReplicaStateReport};
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
-use kafkarium_observer::observation::DiskUsage;
+use kafkarium_observer::observation::{DiskUsage, KnownLogValues};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
 use kafkarium_protocol::requests::{DEBUGGING_REPLICA_ID, EARLIEST_TIMESTAMP};
@@ -742,10 +743,30 @@ impl PolledClusterState {
         }
     }
 
-    /// The replicas of a broker of which enough is known to show them.
-    pub(super) fn replica_snapshots(&self, broker: BrokerId) -> Vec<ReplicaStateReport> {
-        let replica_logs = self.replica_logs.get(&broker).into_iter().flatten();
-        replica_logs.filter_map(|(id, log)| self.replica_snapshot(broker, *id, *log)).collect()
+    /// The replicas of a broker of which enough is known to show them, and which of their starts
+    /// and sizes are known.
+    pub(super) fn replica_snapshots(
+        &self,
+        broker: BrokerId,
+    ) -> (Vec<ReplicaStateReport>, KnownLogValues) {
+        let mut replicas = Vec::new();
+        let mut known = KnownLogValues::default();
+        for (&id, log) in self.replica_logs.get(&broker).into_iter().flatten() {
+            let log_start = log.log_start.or_else(|| self.leader_log_start(id, broker));
+            let log = PolledReplicaLog { log_start, ..*log };
+            let Some(replica) = self.replica_snapshot(broker, id, log) else { continue };
+
+            replicas.push(replica);
+            known.starts.extend(log_start.map(|_| id));
+            known.sizes.extend(log.size_bytes.map(|_| id));
+        }
+        (replicas, known)
+    }
+
+    /// The start of the leader's log, which stands for that of a follower.
+    fn leader_log_start(&self, id: PartitionId, follower: BrokerId) -> Option<i64> {
+        let leader = self.image.partition(id)?.leader.filter(|leader| *leader != follower)?;
+        self.replica_logs.get(&leader)?.get(&id)?.log_start
     }
 
     /// A replica as its broker would report it; `None` while its log end is unknown, or for a
@@ -781,8 +802,6 @@ impl PolledClusterState {
             (ReplicaRole::Idle, state.leader_epoch)
         };
 
-        let leader_log_start =
-            state.leader.and_then(|leader| self.replica_logs.get(&leader)?.get(&id)?.log_start);
         let stalled = mark
             .filter(|mark| leads && mark.leader_epoch == state.leader_epoch && mark.is_stalled)
             .filter(|mark| mark.isr_size == state.isr.len())
@@ -793,7 +812,7 @@ impl PolledClusterState {
             log: LogId(0),
             role,
             leader_epoch,
-            log_start: log.log_start.or(leader_log_start).unwrap_or(0),
+            log_start: log.log_start.unwrap_or(0),
             log_end,
             persisted_end: log_end,
             high_watermark,
@@ -809,37 +828,6 @@ impl PolledClusterState {
         })
     }
 
-    /// Whether the log start offset of every partition with a known high watermark is known.
-    pub(super) fn knows_start_offsets(&self) -> bool {
-        self.high_watermarks.keys().all(|id| {
-            let leader = self.image.partition(*id).and_then(|state| state.leader);
-            let log = leader.and_then(|leader| self.replica_logs.get(&leader)?.get(id));
-            leader.is_none() || log.is_some_and(|log| log.log_start.is_some())
-        })
-    }
-
-    /// The offsets between the starts of a topic's logs and their high watermarks; `None` unless
-    /// all are known and current.
-    pub(super) fn count_records(
-        &self,
-        topic: &str,
-        is_current: impl Fn(PartitionId) -> bool,
-    ) -> Option<u64> {
-        let topic_id = *self.image.topic_ids.get(topic)?;
-        let mut count = 0;
-        for (number, state) in &self.image.topic_by_name(topic)?.partitions {
-            let id = PartitionId::new(topic_id, *number);
-            if !is_current(id) {
-                return None;
-            }
-
-            let start = self.replica_logs.get(&state.leader?)?.get(&id)?.log_start?;
-            count +=
-                u64::try_from(self.high_watermarks.get(&id)?.high_watermark - start).unwrap_or(0);
-        }
-        Some(count)
-    }
-
     /// Whether the brokers require all of `min.insync.replicas` even of a partition with fewer
     /// replicas. During an upgrade only some do.
     pub(super) fn has_unlimited_min_isr(&self) -> bool {
@@ -852,18 +840,6 @@ impl PolledClusterState {
     /// Whether the metadata that counts lists a broker as alive.
     pub(super) fn is_listed(&self, broker: BrokerId) -> bool {
         self.nodes.get(&broker).is_some_and(|node| node.is_listed)
-    }
-
-    /// Whether the sizes of all logs of a topic's leaders are known.
-    pub(super) fn knows_log_sizes(&self, topic: &str) -> bool {
-        let Some(topic) = self.image.topic_by_name(topic) else { return false };
-        topic.partitions.iter().all(|(number, state)| {
-            let id = PartitionId::new(topic.id, *number);
-            let replica_logs = state.leader.and_then(|leader| self.replica_logs.get(&leader));
-            replica_logs
-                .and_then(|replica_logs| replica_logs.get(&id))
-                .is_some_and(|log| log.size_bytes.is_some())
-        })
     }
 
     /// Forgets replicas of partitions that were deleted or moved.

@@ -269,7 +269,8 @@ mod tests {
         let mut reached = Vec::new();
         for &[end_before, start_offset, lag, end_after] in polls {
             let position = SharePosition { start_offset, reported_lag: Some(lag) };
-            let mut progress = PolledShareProgress::new(position, Some(end_before), before.as_ref());
+            let mut progress =
+                PolledShareProgress::new(position, Some(end_before), before.as_ref());
             progress.apply_end(end_after);
             reached.push(progress.reached_offset);
             before = Some(progress);

@@ -6,14 +6,18 @@
 //! Not here: the requests (`cluster/attached`).
 
 use super::clients::ClientReader;
+use super::coverage::{Freshness, GroupCoverage, KnownLogValues, OldOffsets};
 use super::event_ring::NewClusterEvent;
 use super::partitions::detail_view::PartitionDetailReader;
 use super::partitions::partition::ObservedPartition;
+use super::snapshot_planner::ATTENTION_MAX;
 use super::{ObservedClusterInfo, Observer, PolledBrokerStatus};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{CausalEventId, PartitionElectionReason, QuorumNodeStatus};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{Measured, TimelineEventKind, ViewRequest};
+use kafkarium_view::{
+    Measured, TimelineEventKind, TopicConfigRow, UnavailableClusterData, ViewRequest,
+};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -96,11 +100,56 @@ impl Observer {
         }
     }
 
-    /// Sets the topics whose settings the cluster has returned, in the order of their names.
-    pub fn set_described_topics<'a>(&mut self, topics: impl Iterator<Item = &'a String> + Clone) {
-        if !self.partitions.described_topics.iter().eq(topics.clone()) {
-            self.partitions.described_topics = Arc::new(topics.cloned().collect());
+    /// Sets the settings that the cluster has returned, by topic.
+    pub fn set_topic_settings(&mut self, settings: &BTreeMap<String, Arc<[TopicConfigRow]>>) {
+        self.coverage.settings.update(settings);
+    }
+
+    /// Sets which starts and sizes in the next snapshot of a broker are known.
+    pub fn set_known_log_values(&mut self, broker: BrokerId, known: KnownLogValues) {
+        self.coverage.set_log_values(broker, known);
+        self.coverage.retain_brokers(|id| self.brokers.get(id).is_some());
+    }
+
+    /// Sets the offsets that are too old to describe the present.
+    pub fn set_old_offsets(&mut self, old: OldOffsets) {
+        if self.coverage.set_old_offsets(old) {
+            self.changes.record_number_change();
         }
+    }
+
+    /// Sets what is known of each group that a coordinator lists.
+    pub fn set_group_coverage(&mut self, groups: BTreeMap<Arc<str>, GroupCoverage>) {
+        if self.coverage.set_groups(groups) {
+            self.changes.record_number_change();
+        }
+    }
+
+    /// Sets the data that the cluster does not return.
+    pub fn set_refused_data(&mut self, refused: Vec<UnavailableClusterData>) {
+        if self.coverage.set_refused(refused) {
+            self.changes.record_state_change();
+        }
+    }
+
+    /// Sets whether the cluster is too large to poll the end of every log.
+    pub fn set_lacks_topic_rates(&mut self, lacks_rates: bool) {
+        self.coverage.lacks_topic_rates = lacks_rates;
+    }
+
+    /// The settings that the cluster has last returned for a topic.
+    pub fn topic_settings(&self, topic: &str) -> Option<&[TopicConfigRow]> {
+        self.coverage.topic_settings(topic)
+    }
+
+    /// Whether the offsets of a group were never returned, and can be requested.
+    pub fn awaits_group_offsets(&self, group: &str) -> bool {
+        self.coverage.group(group).offsets == Freshness::Awaited
+    }
+
+    /// The number of such groups.
+    pub fn unmeasured_group_count(&self) -> usize {
+        self.coverage.unmeasured_group_count()
     }
 
     /// Sets whether the count of lost records waits for the end of a leader's log.
@@ -244,11 +293,8 @@ impl Observer {
     /// those in view and the worst.
     pub fn partitions_to_poll(&self) -> Vec<PartitionId> {
         let request = self.planner.last_request();
-        let lookups = self.coordinators.group_lookups(
-            &self.partitions,
-            self.brokers.liveness(),
-            self.timeline.now_ms(),
-        );
+        let clients = ClientReader::new(self);
+        let lookups = clients.group_lookups();
         let group = request
             .groups
             .as_ref()
@@ -258,7 +304,12 @@ impl Observer {
             .as_ref()
             .and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name));
 
-        self.planner.partitions_to_poll(&self.partitions, group.as_deref(), scene.as_ref())
+        // Only the start of its log shows whether a partition without a member has records.
+        let unassigned = self.coordinators.groups().unassigned_partitions().take(ATTENTION_MAX);
+        let unassigned = unassigned
+            .filter_map(|(topic, number)| Some(self.partitions.by_name(topic, number)?.id));
+        let (group, scene) = (group.as_deref(), scene.as_ref());
+        self.planner.partitions_to_poll(&self.partitions, group, scene, unassigned)
     }
 
     /// The partitions with committed offsets of these groups: their lag depends on the ends of
@@ -279,7 +330,7 @@ impl Observer {
     /// The lag of a group. It is only known if its offsets are recent, and the end of every
     /// partition is known.
     pub fn group_lag(&self, group: &str) -> Measured {
-        ClientReader::new(self).group_lag(group)
+        self.coordinators.groups().lag(group, &ClientReader::new(self).group_lookups())
     }
 
     /// The type of a group that is known not to be a consumer group, such as `share`.
@@ -287,10 +338,5 @@ impl Observer {
         let clients = ClientReader::new(self);
         let detail = self.coordinators.groups().detail(group, &clients.group_lookups())?;
         detail.other_kind.as_deref().map(str::to_owned)
-    }
-
-    /// Whether the offsets of a group were reported too long ago to describe the present.
-    pub fn has_stale_offsets(&self, group: &str) -> bool {
-        self.coordinators.groups().has_stale_offsets(group, self.timeline.now_ms())
     }
 }

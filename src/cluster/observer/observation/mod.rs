@@ -24,6 +24,7 @@
 //! | `PartitionDetailTracker` | `partitions/detail` | the logs of the selected partition, and truncations |
 //! | `ObservedCoordinators` | `clients/coordinators` | groups with their lag, and transactional ids |
 //! | `ObservedClients` | `clients` | the traffic, the accounts and the errors of clients |
+//! | `Coverage` | `coverage` | the values of an attached cluster that are awaited, old or refused |
 //! | `ObservedFaults` | `active_faults` | the injected faults, and the host's reports of links |
 //! | `ObservedLedger` | `ledger` | acknowledged records, and their losses |
 //! | `ObservedLosses` | `losses` | the elections that have lost them |
@@ -55,6 +56,7 @@ mod attached;
 mod brokers;
 mod changes;
 mod clients;
+mod coverage;
 mod diagnosis;
 mod events;
 mod explain;
@@ -70,6 +72,7 @@ mod losses;
 mod metadata;
 mod outages;
 mod partitions;
+mod polled_settings;
 mod queries;
 mod recording;
 mod report;
@@ -87,12 +90,14 @@ pub use broker::DiskUsage;
 pub use brokers::polled::{BrokerContact, BrokerListing, PolledBrokerStatus};
 pub use clients::coordinators::coordinator_pseudo_partition;
 pub use clients::{groups, shares};
+pub use coverage::{Freshness, GroupCoverage, KnownLogValues, OldOffsets};
 pub use diagnosis::ClusterDiagnosisReport;
 pub use host_info::ObservedClusterInfo;
 pub use io_anomalies::HostDelays;
 pub use kafkarium_view::ClusterTime;
 pub use longest_outages::OutageTimes;
 pub use partitions::commits::{CommittedEpochs, CommittedLog};
+pub use polled_settings::polled_topic_setting;
 pub use queries::{partition_facts, producer_facts};
 pub use recording::{file, recorder};
 pub use timeline::HostEventDescription;
@@ -107,6 +112,7 @@ use brokers::controller::ObservedController;
 use changes::ChangeTracker;
 use clients::ObservedClients;
 use coordinators::ObservedCoordinators;
+use coverage::Coverage;
 use detail::PartitionDetailTracker;
 use host_info::HostInfo;
 use ledger::ObservedLedger;
@@ -133,6 +139,7 @@ pub struct Observer {
     log_details: PartitionDetailTracker,
     coordinators: ObservedCoordinators,
     clients: ObservedClients,
+    coverage: Coverage,
     faults: ObservedFaults,
     ledger: ObservedLedger,
     losses: ObservedLosses,
@@ -160,6 +167,7 @@ impl Observer {
             log_details: PartitionDetailTracker::default(),
             coordinators: ObservedCoordinators::default(),
             clients: ObservedClients::default(),
+            coverage: if is_attached { Coverage::for_polls() } else { Coverage::default() },
             faults: ObservedFaults::default(),
             ledger: ObservedLedger::default(),
             losses: ObservedLosses::default(),

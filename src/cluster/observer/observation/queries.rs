@@ -92,7 +92,7 @@ impl Observer {
     fn facts_of<'a>(&self, partition: &'a ObservedPartition) -> PartitionFacts<'a> {
         let topic = &*partition.name.topic;
         let knows_settings =
-            !self.host.is_attached() || self.partitions.described_topics.contains(topic);
+            !self.host.is_attached() || self.coverage.topic_settings(topic).is_some();
         partition_facts(
             (topic, partition.name.partition),
             &partition.state,
@@ -324,10 +324,15 @@ impl ClusterFacts for Observer {
             (PartitionMetric::LeaderEpoch, None) => Some(i64::from(known.state.leader_epoch)),
             (PartitionMetric::LeaderEpoch, Some(_)) => Some(i64::from(replica()?.leader_epoch)),
             (PartitionMetric::HighWatermark, None) if !has_high_watermark => None,
+            (PartitionMetric::HighWatermark, _) if self.coverage.is_polled() => {
+                known.shown_high_watermark(self.brokers.liveness(), &self.coverage)
+            }
             (PartitionMetric::HighWatermark, None) => known.high_watermark,
             (PartitionMetric::HighWatermark, Some(_)) => Some(replica()?.high_watermark),
-            (PartitionMetric::LogEndOffset, _) => Some(replica()?.log_end),
-            (PartitionMetric::LogStartOffset, _) => Some(replica()?.log_start),
+            (PartitionMetric::LogEndOffset, _) => {
+                self.coverage.log_end(known, on.or(leader)?, self.brokers.liveness())
+            }
+            (PartitionMetric::LogStartOffset, _) => self.coverage.log_start(known, on.or(leader)?),
             (PartitionMetric::MinIsr, _) => {
                 (!self.host.is_attached()).then_some(i64::from(known.min_isr))
             }
@@ -405,9 +410,6 @@ impl ClusterFacts for Observer {
         let clients = ClientReader::new(self);
         let mut stats =
             self.coordinators.groups().predicate_stats(group, &clients.group_lookups(), end)?;
-        if self.host.is_attached() && self.group_lag(group).is_pending() {
-            stats.lag = None;
-        }
 
         self.coordinators
             .groups()

@@ -12,6 +12,7 @@ use super::snapshot_planner::is_small_cluster;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::controller::ObservedController;
 use crate::observation::clients::ClientReader;
+use crate::observation::coverage::Coverage;
 use crate::observation::groups::ObservedGroups;
 use crate::observation::ledger::ObservedLedger;
 use crate::observation::partition::LivenessByBroker;
@@ -26,7 +27,9 @@ use kafkarium_view::cluster_api::{
     GroupMemberReport, GroupReport, PartitionReport, ReplicaReport, ReportItemSelection,
     group_state_name, partition_state_name,
 };
-use kafkarium_view::{BrokerState, ClusterTime, GroupDetail, GroupPartitionView, PartitionName};
+use kafkarium_view::{
+    BrokerState, ClusterTime, GroupDetail, GroupPartitionView, Measured, PartitionName, ReplicaView,
+};
 use std::sync::Arc;
 
 fn raw_broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
@@ -42,6 +45,7 @@ pub(crate) struct ReportReader<'a> {
     controller: &'a ObservedController,
     image: &'a MetadataImage,
     partitions: &'a ObservedPartitions,
+    coverage: &'a Coverage,
     elections: &'a ObservedElections,
     groups: &'a ObservedGroups,
     ledger: &'a ObservedLedger,
@@ -60,6 +64,7 @@ impl<'a> ReportReader<'a> {
             controller: &observer.controller,
             image: observer.metadata.image(),
             partitions: &observer.partitions,
+            coverage: &observer.coverage,
             elections: &observer.elections,
             groups: observer.coordinators.groups(),
             ledger: &observer.ledger,
@@ -159,25 +164,16 @@ impl<'a> ReportReader<'a> {
 
     /// A partition with the offsets and the size of each replica, as far as they are reported.
     fn partition_report(&self, partition: &ObservedPartition) -> PartitionReport {
-        let row = partition.row(self.liveness);
-        let replica = |broker: &BrokerId| {
-            let is_old = self.brokers.get(*broker).is_some_and(ObservedBroker::is_only_listed);
-            let report = if is_old { None } else { partition.replica_report(*broker) };
-            ReplicaReport {
-                broker: broker.0,
-                log_end: report.map(|report| report.log_end),
-                behind: report.map(|_| partition.replica_lag(*broker)),
-                bytes: report.map(|report| report.size_bytes),
-            }
+        let row = partition.row(self.liveness, self.coverage);
+        let replica = |replica: &ReplicaView| ReplicaReport {
+            broker: replica.broker.0,
+            log_end: replica.log_end,
+            behind: replica.log_end.map(|_| replica.behind),
+            bytes: replica.log_end.and(self.coverage.size_bytes(partition, replica.broker)),
         };
 
         let name = (&*row.name.topic, row.name.partition);
         let facts = partition_facts(name, &partition.state, row.leader, None);
-        let reports = partition.replica_reports.iter();
-        let leader_log_start = row
-            .leader
-            .and_then(|leader| partition.replica_report(leader))
-            .map(|report| report.log_start);
 
         PartitionReport {
             topic: Arc::clone(&row.name.topic),
@@ -189,17 +185,18 @@ impl<'a> ReportReader<'a> {
             under_replicated: PartitionProblem::UnderReplicated.affects(&facts, &self.down),
             // An attached cluster does not report the effective value.
             min_isr: (!self.is_attached).then_some(row.min_isr),
-            log_start: leader_log_start.or_else(|| reports.map(|report| report.log_start).min()),
+            log_start: partition.log_start(row.leader, self.coverage),
             high_watermark: row.high_watermark,
-            replicas: partition.state.replicas.iter().map(replica).collect(),
+            replicas: row.replicas.iter().map(replica).collect(),
         }
     }
 
     fn group_report(&self, group: &GroupDetail) -> GroupReport {
-        let mut report = group_report(group);
+        let lookups = self.clients.group_lookups();
+        let mut report = group_report(group, self.groups.member_count(&group.name, &lookups));
 
         // A share group has no committed offsets. Its start offsets take their place.
-        for one in self.clients.group_lookups().share_partition_lags(&group.name) {
+        for one in lookups.share_partition_lags(&group.name) {
             report.lag = Some(report.lag.unwrap_or(0) + one.lag);
             let PartitionName { topic, partition } = one.name;
             let high_watermark = Some(one.end);
@@ -213,18 +210,22 @@ impl<'a> ReportReader<'a> {
             });
         }
 
-        // An old committed offset and a new end would give a lag that the group does not have.
-        if self.is_attached && self.clients.group_lag(&group.name).is_pending() {
-            report.lag = None;
+        if self.coverage.is_polled() {
+            report.lag = match self.groups.lag(&group.name, &lookups) {
+                Measured::Current(lag) | Measured::AtLeast(lag @ 1..) => Some(lag),
+                _ => None,
+            };
         }
-        if self.is_attached && self.groups.has_stale_offsets(&group.name, self.time.at_ms) {
+
+        // An old committed offset and a new end would give a lag that the group does not have.
+        if self.groups.has_stale_offsets(&group.name, self.time.at_ms) {
             report.offsets.iter_mut().for_each(|offset| offset.lag = None);
         }
         report
     }
 }
 
-fn group_report(group: &GroupDetail) -> GroupReport {
+fn group_report(group: &GroupDetail, member_count: Measured) -> GroupReport {
     let offset = |one: &GroupPartitionView| {
         Some(CommittedOffsetReport {
             topic: Arc::clone(&one.name.topic),
@@ -246,7 +247,7 @@ fn group_report(group: &GroupDetail) -> GroupReport {
         name: Arc::clone(&group.name),
         state: group_state_name(group.state),
         coordinator: group.coordinator.0,
-        members: Some(members.collect()),
+        members: member_count.current().map(|_| members.collect()),
         lag: offsets.iter().filter_map(|offset| offset.lag).reduce(|one, other| one + other),
         offsets,
     }

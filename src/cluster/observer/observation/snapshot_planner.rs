@@ -115,12 +115,13 @@ impl SnapshotPlanner {
     }
 
     /// The partitions whose offsets to request from an attached cluster. `group` and `scene` are
-    /// those of the last request.
+    /// those of the last request, and `others` are needed in any case.
     pub(crate) fn partitions_to_poll(
         &self,
         partitions: &ObservedPartitions,
         group: Option<&GroupDetail>,
         scene: Option<&SceneTopicView>,
+        others: impl Iterator<Item = PartitionId>,
     ) -> Vec<PartitionId> {
         let of_users = || partitions.iter().filter(|partition| !partition.name.is_internal());
         let are_few = of_users().take(POLL_ALL_MAX + 1).count() <= POLL_ALL_MAX;
@@ -143,7 +144,7 @@ impl SnapshotPlanner {
 
         let in_view = partitions.ids_in_window(request);
         let worst = partitions.unhealthy().take(ATTENTION_MAX);
-        sorted_distinct(all_of_users.chain(in_view).chain(worst).chain(named))
+        sorted_distinct(all_of_users.chain(in_view).chain(worst).chain(named).chain(others))
     }
 }
 

@@ -34,22 +34,20 @@ impl Observer {
         self.planner.set_request(request.clone());
 
         // These two lists keep their order between views. Everything below them only reads.
-        let mut rows = self.partitions.rows(request, self.brokers.liveness());
+        let mut rows = self.partitions.rows(request, self.brokers.liveness(), &self.coverage);
         mark_full_disks(&mut rows.rows, &self.brokers.with_full_disk());
         if let Some(request) = &request.topics {
             self.refresh_topic_order(request.sort);
         }
         let image = self.metadata.image();
         let setup = self.host.setup();
-        let mut topics = request
-            .topics
-            .as_ref()
-            .map(|request| self.partitions.topics_mut().view(request, image, &setup.cluster));
+        let mut topics = request.topics.as_ref().map(|request| {
+            self.partitions.topics_mut().view(request, image, &setup.cluster, &self.coverage)
+        });
 
         let clients = ClientReader::new(self);
         if let Some(topics) = &mut topics {
-            // Only the host of an attached cluster knows which starts of logs it has requested.
-            clients.add_records_and_lags(&mut topics.rows, !self.host.is_attached());
+            clients.complete_topic_list(topics);
         }
         let diagnoser = Diagnoser::new(self);
         let time = self.timeline.time();
@@ -72,7 +70,7 @@ impl Observer {
             wall_clock: Arc::clone(self.timeline.wall_clock()),
             time_zone: request.time_zone.clone(),
             clock: time.clock,
-            host: self.host.view(),
+            host: self.cluster_info(),
             totals,
             internal: self.partitions.internal_counts(),
             group_summaries: request.group_summaries.map(|count| {
@@ -147,8 +145,16 @@ impl Observer {
         }
     }
 
+    /// The host, and what an attached one does not know.
     pub fn cluster_info(&self) -> ClusterHostView {
-        self.host.view()
+        let mut host = self.host.view();
+        if let Some(attached) = &mut host.attached {
+            attached.missing = self.coverage.refused().to_vec();
+            attached.unmeasured_groups = self.coverage.unmeasured_group_count();
+            attached.stale_groups =
+                self.coordinators.groups().count_old_lags(self.timeline.now_ms());
+        }
+        host
     }
 
     /// Every broker, by id, with this many samples of its rates.

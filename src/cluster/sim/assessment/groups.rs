@@ -234,7 +234,9 @@ impl Judge<'_> {
             let subscribed = if group.members == 0 { &ever_subscribed } else { &group.subscribed };
             // A client gets an error for each partition whose share coordinator is out of reach.
             let may_lack_start = group.is_share_group && !self.tolerances.is_hosted;
-            is_rebalancing || may_lack_start || subscribed.iter().any(|id| !group.positions.contains_key(id))
+            is_rebalancing
+                || may_lack_start
+                || subscribed.iter().any(|id| !group.positions.contains_key(id))
         };
         period.any(|truth| truth.group_is(name, lacks_commit))
     }

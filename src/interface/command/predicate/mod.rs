@@ -225,7 +225,7 @@ impl GroupMetric {
             GroupMetric::Expired => values()?.committed.iter().map(expired).sum(),
             GroupMetric::Reprocessed => i64::try_from(cluster.reprocessed_records(group)?).ok(),
             GroupMetric::Lag => values()?.lag,
-            GroupMetric::Members => i64::try_from(values()?.members).ok(),
+            GroupMetric::Members => i64::try_from(values()?.members?).ok(),
             GroupMetric::Generation => values()?.generation.map(i64::from),
             GroupMetric::Available => Some(values()?.share_stats?.available),
             GroupMetric::Acquired => Some(values()?.share_stats?.acquired),
@@ -257,7 +257,8 @@ impl PredicateGroupState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupPredicateValues {
     pub phase: PredicateGroupState,
-    pub members: usize,
+    /// `None` if its coordinator has not described it lately.
+    pub members: Option<usize>,
     /// Its generation or epoch; `None` if the cluster does not report it.
     pub generation: Option<i32>,
     /// See [`GroupMetric::Lag`]; `None` if it has committed nothing.

@@ -6,6 +6,7 @@
 //! Not here: members, offsets and lag (`groups`), and the lists that each broker last reported
 //! (`coordinator_snapshots`).
 
+use super::super::coverage::Coverage;
 use super::super::partition::{BrokerAvailability, LivenessByBroker, is_broker_up};
 use super::super::partitions::ObservedPartitions;
 use super::coordinator_snapshots::CoordinatorSnapshots;
@@ -70,12 +71,14 @@ impl ObservedCoordinators {
         &'a self,
         partitions: &'a ObservedPartitions,
         liveness: &'a LivenessByBroker,
+        coverage: &'a Coverage,
         now_ms: u64,
     ) -> GroupObservationInputs<'a> {
         GroupObservationInputs {
             now_ms,
             partitions,
             liveness,
+            coverage,
             offsets_reported_at: self.offsets_reported_at.as_ref(),
             coordinated: &self.snapshots,
         }
@@ -118,12 +121,14 @@ impl ObservedCoordinators {
         snapshot: &BrokerSnapshot,
         partitions: &ObservedPartitions,
         liveness: &LivenessByBroker,
+        coverage: &Coverage,
         traffic: &ObservedClientTraffic,
     ) {
         let lookups = GroupObservationInputs {
             now_ms: snapshot.at.as_millis(),
             partitions,
             liveness,
+            coverage,
             offsets_reported_at: self.offsets_reported_at.as_ref(),
             coordinated: &self.snapshots,
         };
@@ -149,6 +154,7 @@ pub(crate) struct GroupObservationInputs<'a> {
     now_ms: u64,
     partitions: &'a ObservedPartitions,
     liveness: &'a LivenessByBroker,
+    coverage: &'a Coverage,
     offsets_reported_at: Option<&'a BTreeMap<Arc<str>, u64>>,
     coordinated: &'a CoordinatorSnapshots,
 }
@@ -170,7 +176,24 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
 
     fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
         let partition = self.partitions.by_name(topic, partition)?;
-        Some(partition.replica_report(partition.state.leader?)?.log_start)
+        self.coverage.log_start(partition, partition.state.leader?)
+    }
+
+    fn coverage(&self) -> Option<&Coverage> {
+        self.coverage.is_polled().then_some(self.coverage)
+    }
+
+    fn awaits_high_watermark(&self, topic: &str, partition: i32) -> bool {
+        if !self.coverage.is_polled() {
+            return false;
+        }
+        let Some(known) = self.partitions.by_name(topic, partition) else { return false };
+
+        // Until a leader has taken over, the last known one is a lower bound.
+        let is_old =
+            self.coverage.has_old_high_watermark(known) && known.has_current_high_watermark();
+        (known.high_watermark.is_none() || is_old)
+            && known.reachable_leader(self.liveness).is_some()
     }
 
     fn transactional_end(&self, topic: &str, partition: i32) -> Option<i64> {

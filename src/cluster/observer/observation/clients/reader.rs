@@ -5,6 +5,7 @@ use super::coordinator_snapshots::CoordinatorSnapshots;
 use super::coordinators::{GroupObservationInputs, format_member_count};
 use super::shares::{share_partition_lags, share_partitions, sum_share_stats};
 use crate::observation::coordinators::ObservedCoordinators;
+use crate::observation::coverage::Coverage;
 use crate::observation::groups::{ObservedGroups, TopicReader};
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
@@ -16,7 +17,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
     ClusterTime, GroupPartitionView, GroupsScreenData, GroupsViewParameters, Measured,
-    PartitionCommittedOffsetsView, PartitionName, Rate, TopicSort,
+    PartitionCommittedOffsetsView, PartitionName, Rate, TopicListView, TopicRow, TopicSort,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ pub(crate) struct ClientReader<'a> {
     pub(super) liveness: &'a LivenessByBroker,
     pub(super) image: &'a MetadataImage,
     pub(super) partitions: &'a ObservedPartitions,
+    pub(super) coverage: &'a Coverage,
     pub(super) coordinators: &'a ObservedCoordinators,
     pub(super) coordinated: &'a CoordinatorSnapshots,
     pub(super) groups: &'a ObservedGroups,
@@ -42,6 +44,7 @@ impl<'a> ClientReader<'a> {
             liveness: observer.brokers.liveness(),
             image: observer.metadata.image(),
             partitions: &observer.partitions,
+            coverage: &observer.coverage,
             coordinators: &observer.coordinators,
             coordinated: observer.coordinators.snapshots(),
             groups: observer.coordinators.groups(),
@@ -51,7 +54,12 @@ impl<'a> ClientReader<'a> {
 
     /// What [`ObservedGroups`] needs to know about partitions and coordinators.
     pub(crate) fn group_lookups(&self) -> GroupObservationInputs<'_> {
-        self.coordinators.group_lookups(self.partitions, self.liveness, self.time.at_ms)
+        self.coordinators.group_lookups(
+            self.partitions,
+            self.liveness,
+            self.coverage,
+            self.time.at_ms,
+        )
     }
 
     /// The present users of a topic, a line each: groups that read it, and whether it is written
@@ -61,9 +69,15 @@ impl<'a> ClientReader<'a> {
         for TopicReader { group, members, lag } in
             self.groups.groups_reading_topic(topic, &self.group_lookups())
         {
-            let members = format_member_count(members);
-            let bound = if self.groups.has_uncommitted(&group) { "at least " } else { "" };
-            lines.push(format!("{group} reads it: {members}, lag {bound}{lag}"));
+            let members = match members.current().map(usize::try_from) {
+                Some(Ok(count)) => format_member_count(count),
+                _ => format!("members {}", members.describe(|count| count.to_string())),
+            };
+            let lag = match lag {
+                Measured::AtLeast(lag) => format!("at least {lag}"),
+                lag => lag.describe(|lag| lag.to_string()),
+            };
+            lines.push(format!("{group} reads it: {members}, lag {lag}"));
         }
 
         let partitions = self.partitions.iter().filter(|partition| *partition.name.topic == *topic);
@@ -94,52 +108,32 @@ impl<'a> ClientReader<'a> {
         ids
     }
 
-    /// The lag of a group. It is only known if its offsets are recent, and the end of every
-    /// partition is known.
-    pub(crate) fn group_lag(&self, group: &str) -> Measured {
-        if self.groups.has_stale_offsets(group, self.time.at_ms) {
-            return self.groups.old_lag(group, self.time.at_ms);
-        }
-
-        // Only a partition with a leader will get an end.
-        let awaits_end = |topic: &str, number: i32| {
-            let partition = self.partitions.by_name(topic, number);
-            partition.is_some_and(|one| {
-                one.high_watermark.is_none() && one.reachable_leader(self.liveness).is_some()
-            })
-        };
-        let mut topics = self.groups.committed_offsets(group).into_iter().flatten();
-        if topics.any(|(topic, offsets)| offsets.keys().any(|number| awaits_end(topic, *number))) {
-            return Measured::Awaited;
-        }
-
-        let end =
-            |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
-        let stats = self.groups.predicate_stats(group, &self.group_lookups(), end);
-        let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
-        if self.groups.has_uncommitted(group) {
-            return Measured::AtLeast(lag.unwrap_or(0));
-        }
-        let has_last_known_end = self.groups.has_last_known_lag(group, &self.group_lookups());
-        lag.map_or(
-            Measured::Unknown,
-            if has_last_known_end { Measured::AtLeast } else { Measured::Current },
-        )
-    }
-
-    /// Fills in the lags of the topics in view, and their numbers of records if `counts_records`.
-    pub(crate) fn add_records_and_lags(
-        &self,
-        rows: &mut [kafkarium_view::TopicRow],
-        counts_records: bool,
-    ) {
-        let lags = self.groups.worst_lags(rows.iter().map(|row| &row.name), self.time.at_ms);
-        for row in rows {
+    /// Adds the values that depend on single partitions and groups to the topics in view.
+    pub(crate) fn complete_topic_list(&self, topics: &mut TopicListView) {
+        let names = topics.rows.iter().map(|row| &row.name);
+        let lags = self.groups.worst_lags(names, self.time.at_ms);
+        for row in &mut topics.rows {
             row.lag = lags.get(&row.name).copied().unwrap_or_default();
-            if counts_records {
-                row.records = self.topic_record_count(&row.name);
+            row.records = self.topic_record_count(&row.name, self.coverage);
+            row.bytes = self.topic_bytes(row);
+        }
+        if let Some(detail) = &mut topics.detail {
+            detail.row.bytes = self.topic_bytes(&detail.row);
+        }
+
+        for (totals, is_internal) in [(&mut topics.own, false), (&mut topics.internal, true)] {
+            let summed = self.partitions.iter().filter(|one| one.name.is_internal() == is_internal);
+            if !self.coverage.knows_sizes(summed) {
+                totals.bytes = None;
             }
         }
+    }
+
+    /// The size of a topic, unless its sum leaves out a partition.
+    fn topic_bytes(&self, row: &TopicRow) -> Option<u64> {
+        let names = self.partitions.names_in_topic(&row.name);
+        let summed = names.filter_map(|name| self.partitions.by_name(&name.topic, name.partition));
+        if self.coverage.knows_sizes(summed) { row.bytes } else { None }
     }
 
     /// The known values of all topics for an order; none if the list of topics has them itself.
@@ -154,7 +148,12 @@ impl<'a> ClientReader<'a> {
         };
 
         match sort {
-            TopicSort::Records => of_each(&|name| self.topic_record_count(name)),
+            TopicSort::Records => {
+                // The starts of logs are requested only in view, so the order takes the last known
+                // offsets of all topics.
+                let last_known = Coverage::default();
+                of_each(&|name| self.topic_record_count(name, &last_known))
+            }
             TopicSort::Lag => {
                 let lags = self.groups.worst_lags(Vec::from_iter(names()).iter(), self.time.at_ms);
                 of_each(&|name| lags.get(name)?.value())
@@ -173,16 +172,17 @@ impl<'a> ClientReader<'a> {
         }
     }
 
-    fn topic_record_count(&self, topic: &str) -> Option<u64> {
-        self.partitions.names_in_topic(topic).map(|name| self.record_count(name)).sum()
+    fn topic_record_count(&self, topic: &str, coverage: &Coverage) -> Option<u64> {
+        self.partitions.names_in_topic(topic).map(|name| self.record_count(name, coverage)).sum()
     }
 
-    /// The offsets below the high watermark of a partition. Without a leader, the log of the last
-    /// one counts.
-    fn record_count(&self, name: &PartitionName) -> Option<u64> {
+    /// The offsets below the high watermark of a partition. Without a leader, a host knows the log
+    /// of the last one.
+    fn record_count(&self, name: &PartitionName, coverage: &Coverage) -> Option<u64> {
         let partition = self.partitions.by_name(&name.topic, name.partition)?;
-        let log = partition.replica_report(partition.state.leader.or(partition.last_leader)?)?;
-        Some(u64::try_from(partition.high_watermark? - log.log_start).unwrap_or(0))
+        let last_leader = if coverage.is_polled() { None } else { partition.last_leader };
+        let start = coverage.log_start(partition, partition.state.leader.or(last_leader)?)?;
+        Some(u64::try_from(coverage.high_watermark(partition)? - start).unwrap_or(0))
     }
 
     /// A partition with its replicas, and the groups that read it.
@@ -191,10 +191,11 @@ impl<'a> ClientReader<'a> {
         name: &PartitionName,
         lost_offsets: Vec<std::ops::RangeInclusive<i64>>,
     ) -> Option<PartitionCommittedOffsetsView> {
-        let row = self.partitions.by_name(&name.topic, name.partition)?.row(self.liveness);
+        let row =
+            self.partitions.by_name(&name.topic, name.partition)?.row(self.liveness, self.coverage);
         Some(PartitionCommittedOffsetsView {
             row,
-            groups: self.groups.committed_offsets_in_partition(name),
+            groups: self.groups.committed_offsets_in_partition(name, &self.group_lookups()),
             lost_offsets,
         })
     }

@@ -17,6 +17,7 @@ use crate::observation::active_faults::ObservedFaults;
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::brokers::controller::ObservedController;
 use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
+use crate::observation::coverage::Coverage;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use faults::Outage;
@@ -84,16 +85,6 @@ fn format_replica_count(count: usize) -> String {
     format!("{count} replica{}", if count == 1 { "" } else { "s" })
 }
 
-/// The size of a partition's log in bytes, if it is known. A size of 0 for a log with records means
-/// that it is not.
-fn known_log_bytes(partition: &ObservedPartition) -> Option<u64> {
-    let log_size = partition.replica_reports.iter().map(|replica| replica.size_bytes).max();
-    log_size.filter(|log_size| {
-        *log_size > 0
-            || partition.replica_reports.iter().all(|replica| replica.log_end == replica.log_start)
-    })
-}
-
 /// Predicts the effects of commands.
 pub(crate) struct Forecaster<'a> {
     setup: &'a ObservedClusterInfo,
@@ -103,6 +94,7 @@ pub(crate) struct Forecaster<'a> {
     controller: &'a ObservedController,
     image: &'a MetadataImage,
     partitions: &'a ObservedPartitions,
+    coverage: &'a Coverage,
     coordinated: &'a CoordinatorSnapshots,
     faults: &'a ObservedFaults,
     facts: &'a dyn ClusterFacts,
@@ -118,10 +110,29 @@ impl<'a> Forecaster<'a> {
             controller: &observer.controller,
             image: observer.metadata.image(),
             partitions: &observer.partitions,
+            coverage: &observer.coverage,
             coordinated: observer.coordinators.snapshots(),
             faults: &observer.faults,
             facts: observer,
         }
+    }
+
+    /// The size of a replica's log in bytes, if it is known. The store of a broker that has ended
+    /// before its first report has no size, and an empty log needs none.
+    fn replica_bytes(&self, partition: &ObservedPartition, broker: BrokerId) -> Option<u64> {
+        let size = self.coverage.size_bytes(partition, broker).filter(|size| *size > 0);
+        size.or_else(|| {
+            let end = self.coverage.log_end(partition, broker, self.liveness)?;
+            (end == self.coverage.log_start(partition, broker).unwrap_or(0)).then_some(0)
+        })
+    }
+
+    /// The same for a partition: the size of its largest replica. It is 0 only if all are empty.
+    fn log_bytes(&self, partition: &ObservedPartition) -> Option<u64> {
+        let reporting = partition.replica_reports.iter().map(|replica| replica.broker);
+        let sizes = Vec::from_iter(reporting.map(|broker| self.replica_bytes(partition, broker)));
+        let largest = sizes.iter().flatten().copied().max()?;
+        (largest > 0 || !sizes.contains(&None)).then_some(largest)
     }
 
     fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {

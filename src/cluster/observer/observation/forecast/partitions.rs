@@ -3,8 +3,8 @@
 use super::super::partition::ObservedPartition;
 use super::Forecaster;
 use super::{
-    PLANNED_MAX, format_bytes, format_partition_count, format_replica_count, known_log_bytes,
-    predicted_effect, rejection_effect,
+    PLANNED_MAX, format_bytes, format_partition_count, format_replica_count, predicted_effect,
+    rejection_effect,
 };
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::placement::{
@@ -88,9 +88,18 @@ impl Forecaster<'_> {
                         format!("There is no partition {partition}."),
                     );
                 };
-                let replica = known.replica_report(known.reachable_leader(self.liveness)?)?;
-                let until = before.or(known.high_watermark)?;
-                let removed = until.min(replica.log_end) - replica.log_start;
+                let leader = known.reachable_leader(self.liveness)?;
+                let until = before.or(self.coverage.high_watermark(known));
+                let end = self.coverage.log_end(known, leader, self.liveness);
+                let start = self.coverage.log_start(known, leader);
+                let (Some(until), Some(end), Some(start)) = (until, end, start) else {
+                    return predicted_effect(
+                        CommandEffectSeverity::Severe,
+                        format!("This removes records of {partition}. How many is not known."),
+                    );
+                };
+
+                let removed = until.min(end) - start;
                 if removed <= 0 {
                     return None;
                 }
@@ -117,7 +126,7 @@ impl Forecaster<'_> {
         }
 
         let known = self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
-        let size = known.map(known_log_bytes).sum::<Option<u64>>();
+        let size = known.map(|one| self.log_bytes(one)).sum::<Option<u64>>();
         let records = size.map_or("all their records".to_owned(), |size| {
             format!("{} of records", format_bytes(size))
         });
@@ -165,7 +174,10 @@ impl Forecaster<'_> {
             let mut candidates =
                 last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
             let winner = candidates.find_map(|broker| partition.replica_report(*broker));
-            let (Some(winner), Some(watermark)) = (winner, partition.high_watermark) else {
+            let log_end_of = |broker| self.coverage.log_end(partition, broker, self.liveness);
+            let winner = winner.filter(|winner| log_end_of(winner.broker).is_some());
+            let watermark = self.coverage.high_watermark(partition);
+            let (Some(winner), Some(watermark)) = (winner, watermark) else {
                 return if has_running_replica {
                     predicted_effect(
                         CommandEffectSeverity::Severe,
@@ -270,7 +282,6 @@ impl Forecaster<'_> {
             let state = &partition.state;
             let stays = |broker: &&BrokerId| !state.removing.contains(broker);
             let leader = partition.reachable_leader(self.liveness);
-            let leader_report = leader.and_then(|leader| partition.replica_report(leader));
             CurrentPartitionPlacement {
                 partition: PartitionArg {
                     topic: partition.name.topic.to_string(),
@@ -281,12 +292,7 @@ impl Forecaster<'_> {
                 removing: state.removing.to_vec(),
                 in_sync: state.isr.to_vec(),
                 leader,
-                // A size of 0 for a log with records means that the size is not known.
-                size_bytes: leader_report
-                    .filter(|replica| {
-                        replica.size_bytes > 0 || replica.log_end == replica.log_start
-                    })
-                    .map(|replica| replica.size_bytes),
+                size_bytes: leader.and_then(|leader| self.replica_bytes(partition, leader)),
             }
         };
 
@@ -358,7 +364,7 @@ impl Forecaster<'_> {
                 );
             };
             let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
-            match known_log_bytes(partition) {
+            match self.log_bytes(partition) {
                 Some(size) => copied_bytes += size * new as u64,
                 None => unreported += new,
             }

@@ -20,6 +20,7 @@ impl Observer {
         let lookups = self.coordinators.group_lookups(
             &self.partitions,
             self.brokers.liveness(),
+            &self.coverage,
             self.timeline.now_ms(),
         );
         BrokerSnapshotScope {
@@ -90,6 +91,7 @@ impl Observer {
                 snapshot,
                 &self.partitions,
                 self.brokers.liveness(),
+                &self.coverage,
                 self.clients.traffic(),
             );
         }

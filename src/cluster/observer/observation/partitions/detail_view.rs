@@ -9,6 +9,7 @@ use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::clients::ClientReader;
 use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
+use crate::observation::coverage::Coverage;
 use crate::observation::detail::PartitionDetailTracker;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
@@ -31,6 +32,7 @@ pub(crate) struct PartitionDetailReader<'a> {
     brokers: &'a ObservedBrokers,
     liveness: &'a LivenessByBroker,
     partitions: &'a ObservedPartitions,
+    coverage: &'a Coverage,
     log_details: &'a PartitionDetailTracker,
     coordinated: &'a CoordinatorSnapshots,
     clients: ClientReader<'a>,
@@ -44,6 +46,7 @@ impl<'a> PartitionDetailReader<'a> {
             brokers: &observer.brokers,
             liveness: observer.brokers.liveness(),
             partitions: &observer.partitions,
+            coverage: &observer.coverage,
             log_details: &observer.log_details,
             coordinated: observer.coordinators.snapshots(),
             clients: ClientReader::new(observer),
@@ -57,7 +60,7 @@ impl<'a> PartitionDetailReader<'a> {
     ) -> Option<Box<PartitionDetailView>> {
         let partition =
             self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
-        let row = partition.row(self.liveness);
+        let row = partition.row(self.liveness, self.coverage);
         let replicas: Vec<_> =
             row.replicas.iter().map(|replica| self.replica_log_view(partition, replica)).collect();
 
@@ -84,7 +87,7 @@ impl<'a> PartitionDetailReader<'a> {
             leader_epoch: row.leader_epoch,
             isr: row.isr,
             elr: row.elr,
-            min_isr: row.min_isr,
+            min_isr: self.known_min_isr(partition),
             high_watermark: row.high_watermark,
             records_per_s: row.records_per_s,
             stalled_since_ms: row.stalled_since_ms,
@@ -100,6 +103,19 @@ impl<'a> PartitionDetailReader<'a> {
             name: row.name,
             replicas,
         }))
+    }
+
+    /// The effective `min.insync.replicas`; 0 if an attached cluster has not returned the setting.
+    fn known_min_isr(&self, partition: &ObservedPartition) -> u32 {
+        if !self.coverage.is_polled() {
+            return partition.min_isr;
+        }
+
+        let settings = self.coverage.topic_settings(&partition.name.topic).unwrap_or_default();
+        let setting = settings.iter().find(|setting| setting.name == "min.insync.replicas");
+        let min_isr = setting.and_then(|setting| setting.value.as_ref()?.parse().ok()).unwrap_or(0);
+        let replicas = u32::try_from(partition.state.replicas.len()).unwrap_or(u32::MAX);
+        replicas.max(partition.min_isr).min(min_isr)
     }
 
     /// The details that a broker has reported of its log, if they are of this partition.
@@ -134,7 +150,7 @@ impl<'a> PartitionDetailReader<'a> {
             in_isr: replica.in_isr,
             behind: replica.behind,
             last_caught_up: replica.last_caught_up,
-            diverges_at: partition.predicted_truncation(replica.broker),
+            diverges_at: replica.log_end.and(partition.predicted_truncation(replica.broker)),
             batches_from: log.map_or(0, |log| log.detail.from),
             batches,
             epochs: log
@@ -167,7 +183,9 @@ impl<'a> PartitionDetailReader<'a> {
                     }
                 }
             }
-            topic.partitions.push((detail, partition.row(self.liveness).leader_changed_ms));
+            topic
+                .partitions
+                .push((detail, partition.row(self.liveness, self.coverage).leader_changed_ms));
         }
         Some(topic)
     }

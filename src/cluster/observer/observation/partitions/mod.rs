@@ -25,6 +25,7 @@ mod topic_tree;
 pub(super) mod topics;
 pub(super) mod write_obstacle;
 
+use super::coverage::Coverage;
 use super::shared_map::CowMap;
 use crate::observation::io_anomalies::BrokerIoAnomalyDetector;
 use kafkarium_command::PartitionArg;
@@ -328,14 +329,11 @@ pub(crate) struct ObservedPartitions {
     #[serde(skip)]
     rates: PartitionRateMeters,
     /// How often an attached cluster is asked for offsets; 0 if every report has new ones.
-    #[serde(skip)]
+    #[serde(default)]
     poll_period_ms: u64,
     /// Whether `min.insync.replicas` also counts where it exceeds the number of replicas.
     #[serde(skip)]
     pub(super) has_unlimited_min_isr: bool,
-    /// The topics whose settings an attached cluster has returned.
-    #[serde(skip)]
-    pub(super) described_topics: Arc<BTreeSet<String>>,
     /// How many rows were built or compared for views. A test compares it with the size of the
     /// window.
     #[serde(skip)]
@@ -529,6 +527,7 @@ impl ObservedPartitions {
             tally,
             blocked: self.blocked.clone(),
             observed_since_ms: self.observed_since_ms,
+            poll_period_ms: self.poll_period_ms,
             ..ObservedPartitions::default()
         }
     }
@@ -574,13 +573,14 @@ impl ObservedPartitions {
         &mut self,
         request: &ViewRequest,
         liveness: &LivenessByBroker,
+        coverage: &Coverage,
     ) -> VisiblePartitionRows {
         if !self.tally.listing.is_built_for(request) {
             self.rebuild_listing(request);
         }
         let rows = match &self.tally.listing.tree {
-            Some(tree) => self.tree_rows(tree, request, liveness),
-            None => self.flat_rows(request, liveness),
+            Some(tree) => self.tree_rows(tree, request, liveness, coverage),
+            None => self.flat_rows(request, liveness, coverage),
         };
         self.rows_touched += rows.rows.len();
         rows
@@ -591,6 +591,7 @@ impl ObservedPartitions {
         tree: &TopicTree,
         request: &ViewRequest,
         liveness: &LivenessByBroker,
+        coverage: &Coverage,
     ) -> VisiblePartitionRows {
         let listing = &self.tally.listing;
         let selected = request.selected.as_ref().filter(|name| listing.matches_filter(name));
@@ -603,8 +604,12 @@ impl ObservedPartitions {
         let row = |row: &TreeRow| {
             let partition = self.listed_at(row.rank)?;
             Some(match row.topic {
-                Some((sums, is_expanded)) => sums.row(&partition.name.topic, is_expanded),
-                None => partition.row(liveness),
+                Some((sums, is_expanded)) => {
+                    let row = sums.row(&partition.name.topic, is_expanded);
+                    let rate = if coverage.lacks_topic_rates { None } else { row.records_per_s };
+                    PartitionRow { records_per_s: rate, ..row }
+                }
+                None => partition.row(liveness, coverage),
             })
         };
         let rows = window.rows.iter().filter_map(row).collect();
@@ -628,6 +633,7 @@ impl ObservedPartitions {
         &self,
         request: &ViewRequest,
         liveness: &LivenessByBroker,
+        coverage: &Coverage,
     ) -> VisiblePartitionRows {
         let listing = &self.tally.listing;
         let row = |(.., name): &PartitionRowKey| {
@@ -637,7 +643,7 @@ impl ObservedPartitions {
                 return Some(collapsed_row(name, *folded));
             }
             let id = self.names.get(name)?;
-            Some(self.map.get(id)?.row(liveness))
+            Some(self.map.get(id)?.row(liveness, coverage))
         };
         let rows: Vec<_> = listing
             .rows

@@ -6,6 +6,7 @@
 //!
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
+use super::super::coverage::Coverage;
 use super::commits::CommittedEpochs;
 use super::handovers::{Handover, HandoverCause, HandoverElection, Handovers};
 use super::lag_times::{LagTimes, time_of};
@@ -925,33 +926,65 @@ impl ObservedPartition {
         }
     }
 
+    /// A replica in its row. What follows from the end of its log is left out while that is old.
+    fn replica_view(
+        &self,
+        broker: BrokerId,
+        leader: Option<BrokerId>,
+        liveness: &LivenessByBroker,
+        coverage: &Coverage,
+    ) -> ReplicaView {
+        let log_end = coverage.log_end(self, broker, liveness);
+        let role = match self.replica_status(broker, leader, liveness) {
+            ReplicaSyncStatus::CatchingUp if log_end.is_none() => ReplicaSyncStatus::OutOfSync,
+            status => status,
+        };
+
+        // A replica that had caught up since an old report would be in the ISR.
+        let in_isr = self.state.isr.contains(&broker);
+        let is_outdated = coverage.is_polled() && log_end.is_none() && in_isr;
+        let last_caught_up =
+            if is_outdated { None } else { time_of(&self.counted.lag_times, broker) };
+
+        ReplicaView {
+            broker,
+            role,
+            log_start: coverage.log_start(self, broker).unwrap_or(0),
+            log_end,
+            behind: log_end.map_or(0, |_| self.replica_lag(broker)),
+            last_caught_up,
+            to_truncate: log_end.map_or(0, |_| self.records_to_truncate(broker)),
+            in_isr,
+        }
+    }
+
+    /// Its high watermark, or without a leader the last known one. Beside a leader, that of its
+    /// predecessor would pass for the present one.
+    pub(crate) fn shown_high_watermark(
+        &self,
+        liveness: &LivenessByBroker,
+        coverage: &Coverage,
+    ) -> Option<i64> {
+        match self.active_leader(liveness) {
+            Some(leader) if !self.has_taken_over(leader) => None,
+            _ => coverage.high_watermark(self),
+        }
+    }
+
+    /// The start of the leader's log. Without its report, the lowest of those that are known.
+    pub(crate) fn log_start(&self, leader: Option<BrokerId>, coverage: &Coverage) -> Option<i64> {
+        let start_of = |broker| coverage.log_start(self, broker);
+        let reporting = self.replica_reports.iter().map(|report| report.broker);
+        leader.and_then(start_of).or_else(|| reporting.filter_map(start_of).min())
+    }
+
     /// Its row in the console.
-    pub(crate) fn row(&self, liveness: &LivenessByBroker) -> PartitionRow {
+    pub(crate) fn row(&self, liveness: &LivenessByBroker, coverage: &Coverage) -> PartitionRow {
         let leader = self.active_leader(liveness);
         let severity = self.counted.severity;
-        let replica = |broker: &BrokerId| {
-            let report = self.replica_report(*broker);
-            ReplicaView {
-                broker: *broker,
-                role: self.replica_status(*broker, leader, liveness),
-                log_start: report.map_or(0, |report| report.log_start),
-                log_end: report.map(|report| report.log_end),
-                behind: self.replica_lag(*broker),
-                last_caught_up: time_of(&self.counted.lag_times, *broker),
-                to_truncate: self.records_to_truncate(*broker),
-                in_isr: self.state.isr.contains(broker),
-            }
-        };
+        let replica = |broker: &BrokerId| self.replica_view(*broker, leader, liveness, coverage);
 
-        let log_start =
-            leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_start);
-
-        // Beside a leader, the last high watermark of its predecessor would pass for the present
-        // one.
-        let high_watermark = match leader {
-            Some(leader) if !self.has_taken_over(leader) => None,
-            _ => self.high_watermark,
-        };
+        let high_watermark = self.shown_high_watermark(liveness, coverage);
         let has_rate = leader.is_some() && high_watermark.is_some();
         let is_stalled = severity == PartitionSeverity::Stalled;
 
@@ -968,9 +1001,7 @@ impl ObservedPartition {
             elr: self.state.elr.clone(),
             min_isr: self.min_isr,
             replicas: self.state.replicas.iter().map(replica).collect(),
-            log_start: log_start
-                .or_else(|| self.replica_reports.iter().map(|report| report.log_start).min())
-                .unwrap_or(0),
+            log_start: self.log_start(leader, coverage).unwrap_or(0),
             high_watermark,
             records_per_s: has_rate.then_some(self.watermark_per_s),
             stalled_since_ms: if is_stalled { self.stalled_since_ms } else { None },

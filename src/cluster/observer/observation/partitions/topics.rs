@@ -7,6 +7,7 @@
 //!
 //! Not here: single partitions (`partitions`) and settings (`engine::controller`).
 
+use super::super::coverage::Coverage;
 use super::super::shared_map::CowMap;
 use super::partition::PartitionTotalsContribution;
 use super::ranked_set::RankedSet;
@@ -282,6 +283,7 @@ impl ObservedTopics {
         request: &TopicsViewRequest,
         image: &MetadataImage,
         cluster: &ClusterConfig,
+        coverage: &Coverage,
     ) -> TopicListView {
         let SortedTopicRows { internal, filter, sort, is_unsorted, .. } = &self.listing;
         if *is_unsorted
@@ -300,7 +302,7 @@ impl ObservedTopics {
             |at: usize| if request.is_reversed { rows.len().saturating_sub(at + 1) } else { at };
         let selected_index = selected.map_or(0, in_order);
 
-        let row = |(.., name): &TopicRowKey| self.row(name, request, image, cluster);
+        let row = |(.., name): &TopicRowKey| self.row(name, request, image, cluster, coverage);
         let detail = rows.iter_from_rank(in_order(selected_index)).next().and_then(row);
         let count = request.row_count.min(rows.len().saturating_sub(request.first_row));
         let first_rank =
@@ -320,7 +322,12 @@ impl ObservedTopics {
             internal: AllTopicsTotals { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
             selected_index,
             detail: detail.map(|row| {
-                Box::new(TopicDetail { settings: topic_settings(&row.name, image, cluster), row })
+                let settings = if coverage.is_polled() {
+                    coverage.topic_settings(&row.name).unwrap_or_default().to_vec()
+                } else {
+                    topic_settings(&row.name, image, cluster)
+                };
+                Box::new(TopicDetail { settings, row })
             }),
         }
     }
@@ -347,9 +354,20 @@ impl ObservedTopics {
         request: &TopicsViewRequest,
         image: &MetadataImage,
         cluster: &ClusterConfig,
+        coverage: &Coverage,
     ) -> Option<TopicRow> {
         let topic = self.known.get(name)?;
-        let own = image.configs.get(&ConfigResource::Topic(name.to_string()));
+        let override_count = if coverage.is_polled() {
+            let is_own = |setting: &&TopicConfigRow| setting.set_by == TopicConfigSourceView::Topic;
+            coverage.topic_settings(name).map(|settings| settings.iter().filter(is_own).count())
+        } else {
+            Some(
+                image
+                    .configs
+                    .get(&ConfigResource::Topic(name.to_string()))
+                    .map_or(0, BTreeMap::len),
+            )
+        };
         let first = image.topic_by_name(name).and_then(|topic| topic.partitions.values().next());
         let config = configs::topic_config(image, cluster, name);
         let policies = [(config.cleanup_compact, "compact"), (config.cleanup_delete, "delete")];
@@ -374,8 +392,8 @@ impl ObservedTopics {
             records: None,
             lag: kafkarium_view::Measured::Unknown,
             cleanup: cleanup.join(","),
-            changed: own.map_or(0, |own| u32::try_from(own.len()).unwrap_or(u32::MAX)),
-            has_settings: true,
+            changed: u32::try_from(override_count.unwrap_or(0)).unwrap_or(u32::MAX),
+            has_settings: override_count.is_some(),
         })
     }
 }

@@ -36,6 +36,7 @@ impl Observer {
             log_details: self.log_details.clone(),
             coordinators: self.coordinators.clone_for_recording(),
             clients: self.clients.clone_for_recording(),
+            coverage: self.coverage.clone(),
             faults: self.faults.clone_for_recording(),
             ledger: self.ledger.clone(),
             losses: self.losses.clone(),
@@ -94,6 +95,7 @@ impl Observer {
             + self.timeline.events().ongoing_unshared_bytes(other.timeline.events())
             + self.outages.unshared_bytes(&other.outages)
             + self.clients.unshared_bytes(&other.clients)
+            + self.coverage.unshared_bytes(&other.coverage)
             + self.controller.history().unshared_bytes(other.controller.history())
             + self.log_details.unshared_bytes(&other.log_details)
             + image_unshared_bytes(self.metadata.image(), other.metadata.image())

@@ -12,6 +12,7 @@ use super::super::brokers::quorum::ObservedQuorumHistory;
 use super::super::changes::{ChangeCounts, ChangeTracker};
 use super::super::clients::ObservedClients;
 use super::super::coordinators::ObservedCoordinators;
+use super::super::coverage::Coverage;
 use super::super::detail::PartitionDetailTracker;
 use super::super::disk_loss::ObservedDiskRecordLosses;
 use super::super::event_ring::EventRing;
@@ -98,6 +99,8 @@ struct StoredState<'a> {
     client_errors: Cow<'a, ClientErrorLog>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty", with = "crate::once::values")]
     load_accounts: LoadAccounts,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    coverage: Option<Cow<'a, Coverage>>,
     quorum: Cow<'a, ObservedQuorumHistory>,
     #[serde(rename = "xray")]
     log_details: Cow<'a, PartitionDetailTracker>,
@@ -135,6 +138,7 @@ impl<'a> StoredState<'a> {
             log_details,
             coordinators,
             clients,
+            coverage,
             faults,
             ledger,
             losses,
@@ -177,6 +181,7 @@ impl<'a> StoredState<'a> {
             client_traffic: Cow::Borrowed(clients.traffic()),
             client_errors: Cow::Borrowed(clients.errors()),
             load_accounts: clients.load_accounts().clone(),
+            coverage: coverage.is_polled().then_some(Cow::Borrowed(coverage)),
             quorum: Cow::Borrowed(controller.history()),
             log_details: Cow::Borrowed(log_details),
             disk_losses: Cow::Borrowed(brokers.disk_losses()),
@@ -238,6 +243,7 @@ impl<'a> StoredState<'a> {
                 self.is_without_quotas,
                 self.load_accounts,
             ),
+            coverage: self.coverage.map(Cow::into_owned).unwrap_or_default(),
             faults: ObservedFaults::restore(self.faults.into_owned(), self.links.into_owned()),
             ledger: ObservedLedger::restore(
                 self.ledger.map(Cow::into_owned),

@@ -37,6 +37,7 @@ mod churn;
 mod folding;
 mod groups;
 mod recording;
+mod stored_names;
 mod topics;
 mod verdict;
 

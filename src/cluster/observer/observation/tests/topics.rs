@@ -50,7 +50,7 @@ fn topics_are_listed_by_size_as_they_grow() {
     let listed = |topics: &mut crate::observation::topics::ObservedTopics, sort| -> Vec<String> {
         let request = TopicsViewRequest { row_count: 9, sort, ..TopicsViewRequest::default() };
         topics
-            .view(&request, &image, &cluster)
+            .view(&request, &image, &cluster, &Coverage::default())
             .rows
             .iter()
             .map(|row| row.name.to_string())

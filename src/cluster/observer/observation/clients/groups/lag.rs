@@ -143,11 +143,6 @@ impl ObservedGroups {
         self.known.get(name).is_some_and(|known| known.has_stale_offsets(now_ms))
     }
 
-    /// The last known lag of a group whose offsets are too old to describe the present.
-    pub(crate) fn old_lag(&self, name: &str, now_ms: u64) -> Measured {
-        self.known.get(name).map_or(Measured::Unknown, |known| known.as_old(known.lag, now_ms))
-    }
-
     /// Whether a group is empty, and does not commit without members either.
     pub(crate) fn has_no_consumer(&self, name: &str, now_ms: u64) -> bool {
         self.known.get(name).is_some_and(|known| known.has_no_consumer(now_ms))

@@ -9,6 +9,7 @@
 mod arrivals;
 mod commits_ahead;
 mod lag;
+mod polled;
 mod progress;
 mod summary;
 mod uncommitted;
@@ -21,6 +22,7 @@ pub(crate) use verdict::{Growth, MARKERS_MAX};
 
 use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
+use crate::observation::coverage::Coverage;
 use crate::pipelines::PipelineConsumerGroup;
 use crate::subscriptions::GroupSubscriptions;
 use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag};
@@ -117,7 +119,7 @@ struct ObservedGroup {
     share_starts: BTreeMap<TopicAndPartition, i64>,
     /// The last sample had a last known high watermark, so records above it may be older than they
     /// seem.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     had_last_known_end: bool,
     /// When its lag was last sampled.
     #[serde(skip)]
@@ -155,7 +157,7 @@ struct ObservedGroup {
     #[serde(rename = "looked_at")]
     checked_at: u64,
     /// When the offsets behind its lag were reported, in milliseconds.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     measured_ms: Option<u64>,
 }
 
@@ -173,9 +175,9 @@ pub(crate) struct ObservedGroupStatus {
 #[derive(Debug)]
 pub(crate) struct TopicReader {
     pub(crate) group: Arc<str>,
-    pub(crate) members: usize,
+    pub(crate) members: Measured,
     /// Its lag in that topic, in records.
-    pub(crate) lag: u64,
+    pub(crate) lag: Measured,
 }
 
 /// The data that groups need from partitions and coordinators.
@@ -190,6 +192,14 @@ pub(crate) trait ObservedGroupLookups {
     /// The first offset in the leader's log.
     fn log_start(&self, _topic: &str, _partition: i32) -> Option<i64> {
         None
+    }
+    /// What an attached host has seen; `None` if every reported value counts.
+    fn coverage(&self) -> Option<&Coverage> {
+        None
+    }
+    /// Whether the leader of a partition answers, and has yet to return its high watermark.
+    fn awaits_high_watermark(&self, _topic: &str, _partition: i32) -> bool {
+        false
     }
     /// An offset from which on the leader's log has no batch of a transaction, if one is known.
     fn transactional_end(&self, _topic: &str, _partition: i32) -> Option<i64> {
@@ -300,7 +310,7 @@ pub fn group_predicate_stats(
     };
 
     let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
-    let members = snapshot.members.len();
+    let members = Some(snapshot.members.len());
     let is_share_group = snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
     Some(GroupPredicateValues {
         phase,
@@ -456,10 +466,10 @@ impl ObservedGroups {
     pub(crate) fn committed_offsets_in_partition(
         &self,
         name: &PartitionName,
+        context: &dyn ObservedGroupLookups,
     ) -> Vec<(Arc<str>, i64)> {
-        let committed = |known: &ObservedGroup| {
-            Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset)
-        };
+        let committed =
+            |known: &ObservedGroup| known.committed_offset(&name.topic, name.partition, context);
         self.known
             .iter()
             .filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?)))
@@ -486,14 +496,16 @@ impl ObservedGroups {
             let lags = offsets.into_iter().flatten().filter_map(|(number, committed)| {
                 Some(lag(committed.offset, context.high_watermark(topic, *number)?))
             });
-            readers.push(TopicReader {
-                group: Arc::clone(name),
-                members: members.len(),
-                lag: lags.sum(),
-            });
+            let lag = match known.measured_lag(context) {
+                Measured::Awaited | Measured::Old { .. } => Measured::Awaited,
+                _ if !known.uncommitted_topics.is_empty() => Measured::AtLeast(lags.sum()),
+                _ => Measured::Current(lags.sum()),
+            };
+            let members = known.member_count(context);
+            readers.push(TopicReader { group: Arc::clone(name), members, lag });
         }
 
-        readers.sort_by_key(|reader| reader.members == 0);
+        readers.sort_by_key(|reader| reader.members == Measured::Current(0));
         readers
     }
 
@@ -599,7 +611,17 @@ impl ObservedGroups {
         high_watermark: impl Fn(&str, i32) -> Option<i64>,
     ) -> Option<GroupPredicateValues> {
         let known = self.known.get(name)?;
-        group_predicate_stats(&known.snapshot, known.current_state(context), high_watermark)
+        let mut values =
+            group_predicate_stats(&known.snapshot, known.current_state(context), high_watermark)?;
+
+        values.members = known.member_count(context).current().and(values.members);
+        if !known.has_usable_offsets(context) {
+            values.committed.clear();
+        }
+        if context.coverage().is_some() {
+            values.lag = known.measured_lag(context).lower_bound().and(values.lag);
+        }
+        Some(values)
     }
 
     /// The groups with this prefix, and their states.
@@ -897,8 +919,8 @@ impl ObservedGroup {
         GroupRow {
             name: Arc::clone(name),
             state: self.current_state(context),
-            members: Measured::Current(self.snapshot.members.len() as u64),
-            lag: self.current_lag(context),
+            members: self.member_count(context),
+            lag: self.measured_lag(context),
             is_stuck: self.is_stuck && self.current_state(context) != GroupState::NoCoordinator,
             lag_history: self.lag_history.downsample_latest(window_ms, samples.max(1), highest),
         }
@@ -925,10 +947,7 @@ impl ObservedGroup {
         let unread = unread.map(|(topic, number)| PartitionName::new(topic, *number));
         let names: BTreeSet<PartitionName> = committed.chain(read).chain(unread).collect();
         let partition = |name: PartitionName| {
-            let offsets = self.snapshot.offsets.get(&name.topic);
-            let committed = offsets
-                .and_then(|offsets| offsets.get(&name.partition))
-                .map(|committed| committed.offset);
+            let committed = self.committed_offset(&name.topic, name.partition, context);
             let end = context.high_watermark(&name.topic, name.partition);
             let is_current = context.has_current_high_watermark(&name.topic, name.partition);
             let age_ms = match committed.zip(end) {
@@ -947,6 +966,9 @@ impl ObservedGroup {
                 lag_history: self.partition_lag_history(&name, samples),
                 committed,
                 end: match end {
+                    Some(_) if context.awaits_high_watermark(&name.topic, name.partition) => {
+                        Measured::Awaited
+                    }
                     Some(end) if is_current => Measured::Current(end.unsigned_abs()),
                     Some(end) => Measured::AtLeast(end.unsigned_abs()),
                     None => Measured::Unknown,

@@ -185,7 +185,15 @@ impl ObservedGroup {
             }
         }
         for partition @ (topic, number) in read {
+            // Whether records wait in a partition without a member depends on the start of its log.
+            let awaits_start = || {
+                context.coverage().is_some()
+                    && self.unassigned.contains(partition)
+                    && !self.commits.contains_key(partition)
+                    && context.log_start(topic, *number).is_none()
+            };
             if knows_offsets
+                && !awaits_start()
                 && reported_offset(partition).is_none()
                 && let Some(end) = context.high_watermark(topic, *number)
             {

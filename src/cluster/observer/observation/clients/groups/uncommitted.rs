@@ -202,8 +202,9 @@ impl ObservedGroups {
         }
     }
 
-    /// Whether the lag of a group leaves out records.
-    pub(crate) fn has_uncommitted(&self, name: &str) -> bool {
-        self.known.get(name).is_some_and(|known| !known.uncommitted_topics.is_empty())
+    /// The partitions that may have records, and in which a group has no commit and no member.
+    pub(crate) fn unassigned_partitions(&self) -> impl Iterator<Item = (&str, i32)> {
+        let unassigned = self.known.values().flat_map(|known| &known.unassigned);
+        unassigned.map(|(topic, number)| (&**topic, *number))
     }
 }
