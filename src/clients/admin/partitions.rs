@@ -22,14 +22,14 @@ use kafka_protocol::messages::{
 use kafkarium_base::format::format_internal_note;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
-use kafkarium_command::placement::format_partition_names;
+use kafkarium_command::placement::{describe_cordons, format_partition_names};
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Kafka's `ElectionType`.
@@ -62,12 +62,13 @@ pub(super) fn rejection_summary(rejected: &RejectedMoves) -> Option<String> {
 }
 
 /// Begins to move each partition to these brokers, or cancels its move if there are none. Returns
-/// the refused partitions.
+/// the refused partitions. The reason of a refusal names the `cordoned` brokers of its move.
 ///
 /// # Errors
 /// If none begins to move.
 pub(super) fn alter_reassignments(
     moves: &[(&PartitionArg, Option<&[BrokerId]>)],
+    cordoned: &BTreeSet<BrokerId>,
     transport: &mut dyn Transport,
 ) -> Result<RejectedMoves, AdminError> {
     let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
@@ -96,17 +97,20 @@ pub(super) fn alter_reassignments(
     )?;
     check_change_error("reassign", response.error_code, response.error_message.as_ref())?;
 
+    let targets = BTreeMap::from_iter(moves.iter().copied());
     let mut rejected = RejectedMoves::new();
     let mut first = None;
     for topic in &response.responses {
         for part in &topic.partitions {
             let partition =
                 PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            if let Err(error) = check_change_error(
+            if let Err(mut error) = check_change_error(
                 &partition.to_string(),
                 part.error_code,
                 part.error_message.as_ref(),
             ) {
+                let to = targets.get(&partition).copied().flatten().unwrap_or_default();
+                explain_cordon(&mut error, to, cordoned);
                 rejected.insert(partition, error.reason.clone());
                 first.get_or_insert(error);
             }
@@ -119,6 +123,20 @@ pub(super) fn alter_reassignments(
             ..error
         }),
         _ => Ok(rejected),
+    }
+}
+
+/// Adds to the refusal of the replicas `to` that some of them are on cordoned brokers. Kafka checks
+/// every broker of an assignment, also one that has its replica already.
+fn explain_cordon(error: &mut AdminError, to: &[BrokerId], cordoned: &BTreeSet<BrokerId>) {
+    let kept = BTreeSet::from_iter(to.iter().copied().filter(|id| cordoned.contains(id)));
+    if error.code == Some(ErrorCode::InvalidReplicaAssignment) && !kept.is_empty() {
+        error.reason = format!(
+            "{}; {}, and Kafka refuses even a new order of replicas that include such a broker. \
+             Move those replicas away, or remove cordoned.log.dirs",
+            error.reason.trim_end_matches('.'),
+            describe_cordons(&kept)
+        );
     }
 }
 
@@ -139,7 +157,7 @@ pub(super) fn start_or_cancel_moves(
 ) -> Result<RequestedMoves, AdminError> {
     let moves: Vec<_> =
         partitions.iter().map(|partition| (partition, to.map(Vec::as_slice))).collect();
-    let rejected = alter_reassignments(&moves, transport)?;
+    let rejected = alter_reassignments(&moves, &BTreeSet::new(), transport)?;
     let accepted = partitions.iter().filter(|one| !rejected.contains_key(one)).cloned().collect();
 
     Ok(RequestedMoves { accepted, rejected, to: to.cloned() })

@@ -6,13 +6,15 @@
 //! Not here: the new replicas (`placement`), and the reply (`results`).
 
 use super::results::{DrainProgress, Moves};
-use super::{ReassignmentStateMachine, StartedReassignment, fetch_placement, start_plan};
+use super::{StartedReassignment, fetch_placement, start_plan};
+use crate::partitions::RejectedMoves;
 use crate::{AdminError, Transport, partitions};
 use kafkarium_command::placement::{
     ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
     same_brokers,
 };
 use kafkarium_command::{PartitionArg, ReassignOptions};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -39,28 +41,37 @@ impl BrokerDrain<'_> {
     ) -> Result<StartedReassignment<'static>, AdminError> {
         if plan.batch_size < plan.moves.len() {
             // All leaders move at once; the replicas then move in batches.
-            self.reorder_replicas(layout, |_| true, transport)?;
+            // Kafka refuses a new order with a cordoned broker, but not the moves away from it.
+            if let Err(error) = self.reorder_replicas(layout, |_| true, transport)
+                && error.code != Some(ErrorCode::InvalidReplicaAssignment)
+            {
+                return Err(error);
+            }
             self.move_leaders_away(layout, transport);
         }
 
         let mut reassigner = start_plan(&plan, transport)?;
         self.move_leaders_away(layout, transport);
-        let (now, copies) = self.wait_until_drained(&plan, transport)?;
+        let rejected = reassigner.as_ref().map(|one| one.rejected_moves().clone());
+        let rejected = rejected.unwrap_or_default();
+        let (now, copies) = self.wait_until_drained(&plan, &rejected, transport)?;
 
         let is_touched = |held: &&CurrentPartitionPlacement| {
             self.has_drained(&held.replicas) || self.has_drained(&held.removing)
         };
         let touched = layout.partitions.iter().filter(is_touched).count();
-        let moved = plan.moves.iter().filter(|planned| !self.has_drained(&planned.to)).count();
+        let accepted =
+            plan.moves.iter().filter(|one| !rejected.contains_key(&one.current.partition));
+        let moved = accepted.filter(|planned| !self.has_drained(&planned.to)).count();
         let copies = if self.waits { copies } else { moved };
         let progress = DrainProgress {
             brokers: self.brokers.to_vec(),
             only_leaders: self.only_leaders,
             leads: self.led_partitions(&now).count(),
-            stuck_leaders: self.find_stuck_leaders(&now, &plan, reassigner.as_ref()),
+            stuck_leaders: self.find_stuck_leaders(&now, &plan, &rejected),
             moved,
             copies,
-            kept: touched - moved - plan.moving_elsewhere.len(),
+            kept: touched - moved - plan.moving_elsewhere.len() - rejected.len(),
         };
 
         // A reassigner stays for its later batches, its elections, and the removal of its
@@ -102,7 +113,7 @@ impl BrokerDrain<'_> {
         let moves: Vec<_> =
             planned.iter().map(|one| (&one.current.partition, Some(one.to.as_slice()))).collect();
         if !moves.is_empty() {
-            partitions::alter_reassignments(&moves, transport)?;
+            partitions::alter_reassignments(&moves, &layout.cordoned, transport)?;
         }
         Ok(planned.into_iter().map(|one| one.current.partition).collect())
     }
@@ -141,9 +152,11 @@ impl BrokerDrain<'_> {
 
     /// Waits, as long as there is time, until the drained brokers lead nothing and, if required,
     /// until their replicas are copied. Returns the placement, and the number of unfinished copies.
+    /// It does not wait for the `rejected` moves.
     fn wait_until_drained(
         &self,
         plan: &ReassignmentPlan,
+        rejected: &RejectedMoves,
         transport: &mut dyn Transport,
     ) -> Result<(ClusterReplicaPlacement, usize), AdminError> {
         loop {
@@ -154,34 +167,33 @@ impl BrokerDrain<'_> {
 
             self.replace_failed_successors(&now, plan, transport);
 
-            let leads = self.led_partitions(&now).count();
-            let is_settled = leads == 0 && (copies == 0 || !self.waits);
+            let has_handed_over =
+                self.led_partitions(&now).all(|held| rejected.contains_key(&held.partition));
+            let is_settled = has_handed_over && (copies == 0 || !self.waits);
             if is_settled || !transport.wait_before_retry(POLL_INTERVAL) {
                 return Ok((now, copies));
             }
         }
     }
 
-    /// The names of the partitions whose leaders no running or planned move takes away.
+    /// The partitions whose leaders no running or planned move takes away.
     fn find_stuck_leaders(
         &self,
         now: &ClusterReplicaPlacement,
         plan: &ReassignmentPlan,
-        reassigner: Option<&ReassignmentStateMachine>,
-    ) -> Vec<String> {
+        rejected: &RejectedMoves,
+    ) -> Vec<PartitionArg> {
         // A move that copies data ends with the election of its first replica.
         let handovers = plan.moves.iter().filter(|planned| {
             planned.added_replicas().next().is_some() && !self.has_drained(&planned.to[..1])
         });
         let mut planned = BTreeSet::from_iter(handovers.map(|planned| &planned.current.partition));
-        for rejected in reassigner.iter().flat_map(|one| one.rejected_moves().keys()) {
-            planned.remove(rejected);
-        }
+        planned.retain(|partition| !rejected.contains_key(partition));
 
         let is_stuck = |held: &&CurrentPartitionPlacement| {
             !planned.contains(&held.partition)
                 && !held.leader.is_some_and(|leader| held.removing.contains(&leader))
         };
-        self.led_partitions(now).filter(is_stuck).map(|held| held.partition.to_string()).collect()
+        self.led_partitions(now).filter(is_stuck).map(|held| held.partition.clone()).collect()
     }
 }

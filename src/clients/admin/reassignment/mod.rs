@@ -8,6 +8,7 @@
 //!
 //! Not here: the requests (`partitions`), and the progress of moves (`progress`).
 
+mod cordons;
 mod drain;
 mod progress;
 mod reassigner;
@@ -34,6 +35,7 @@ use kafkarium_command::placement::{
 use kafkarium_command::{Command, PartitionArg, ReassignCommand, ReassignOptions, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use results::Moves;
+use std::collections::BTreeSet;
 
 /// What a command has done, and the work that remains.
 type StartedReassignment<'a> = (Moves<'a>, Option<ReassignmentStateMachine>);
@@ -91,7 +93,8 @@ fn start_moves<'a>(
         goal,
         ReassignmentGoal::Drain { .. } | ReassignmentGoal::Spread { over: Some(_), .. }
     );
-    let layout = fetch_placement(transport)?;
+    let mut layout = fetch_placement(transport)?;
+    layout.cordoned = cordons::fetch_cordoned_brokers(layout.brokers.keys().copied(), transport);
     let mut plan = layout.plan(goal, options)?;
     if options.plan || !omits_sizes {
         fetch_sizes(&mut plan, transport);
@@ -130,7 +133,7 @@ fn start_plan(
     has_moves.then(|| ReassignmentStateMachine::new(plan).try_poll(transport)).transpose()
 }
 
-/// The current replicas of the cluster, without sizes.
+/// The current replicas of the cluster, without sizes and cordons.
 fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacement, AdminError> {
     let running = partitions::fetch_running_moves(transport)?;
     let found = fetch_metadata(None, transport)?;
@@ -145,7 +148,11 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
     let brokers = brokers.map(|broker| {
         (from_wire_broker_id(broker.node_id), broker.rack.map(|rack| rack.to_string()))
     });
-    Ok(ClusterReplicaPlacement { brokers: brokers.collect(), partitions })
+    Ok(ClusterReplicaPlacement {
+        brokers: brokers.collect(),
+        cordoned: BTreeSet::new(),
+        partitions,
+    })
 }
 
 /// The placement of a partition. The metadata of a broker can lag behind the start of a move, so

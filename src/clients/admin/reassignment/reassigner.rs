@@ -369,7 +369,8 @@ impl ReassignmentStateMachine {
 
         let moves = requested.iter().map(|index| &plan.moves[*index]);
         let moves = moves.map(|planned| (&planned.current.partition, Some(planned.to.as_slice())));
-        let rejected = partitions::alter_reassignments(&Vec::from_iter(moves), transport);
+        let rejected =
+            partitions::alter_reassignments(&Vec::from_iter(moves), &plan.cordoned, transport);
         if rejected.is_err()
             && running.is_empty()
             && let Some(throttled) = &mut self.throttled

@@ -1,11 +1,11 @@
 //! The result of a command that moves partitions or cancels moves, and its text and JSON.
 
 use super::ReassignmentStateMachine;
-use crate::partitions::{RequestedMoves, rejection_summary};
+use crate::partitions::{RejectedMoves, RequestedMoves, rejection_summary};
 use kafkarium_base::format::format_counted_noun;
-use kafkarium_command::Reply;
 use kafkarium_command::placement::{ReassignmentGoal, ReassignmentPlan, format_partition_names};
 use kafkarium_command::values::join_ids;
+use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -26,8 +26,8 @@ pub(super) struct DrainProgress {
     pub(super) only_leaders: bool,
     /// Those that the brokers still lead.
     pub(super) leads: usize,
-    /// The names of those of them that no move takes away.
-    pub(super) stuck_leaders: Vec<String>,
+    /// Those of them that no move takes away.
+    pub(super) stuck_leaders: Vec<PartitionArg>,
     /// Those that leave the brokers, and those of them that are still being copied.
     pub(super) moved: usize,
     pub(super) copies: usize,
@@ -42,11 +42,17 @@ impl Moves<'_> {
         earlier_throttles: Option<String>,
         reassigner: Option<&ReassignmentStateMachine>,
     ) -> Reply {
+        let rejected = match self {
+            Moves::Requested(moves) => Some(&moves.rejected),
+            _ => reassigner.map(ReassignmentStateMachine::rejected_moves),
+        };
+        let rejected = rejected.filter(|rejected| !rejected.is_empty());
+
         let (text, mut data) = match self {
             Moves::Planned(plan) => (plan.to_text(), plan.to_json()),
             Moves::Requested(moves) => render_requested(moves),
             Moves::Started(goal, plan) => render_started(goal, plan),
-            Moves::Drained(progress, _) => render_drained(progress),
+            Moves::Drained(progress, plan) => render_drained(progress, plan, rejected),
         };
 
         let mut sentences = vec![text];
@@ -65,11 +71,6 @@ impl Moves<'_> {
             plan.add_partitions_to_json(&mut data);
         }
 
-        let rejected = match self {
-            Moves::Requested(moves) => Some(&moves.rejected),
-            _ => reassigner.map(ReassignmentStateMachine::rejected_moves),
-        };
-        let rejected = rejected.filter(|rejected| !rejected.is_empty());
         if let Some(rejected) = rejected {
             sentences.extend(rejection_summary(rejected));
             data["refused"] = rejected.keys().map(ToString::to_string).collect();
@@ -157,7 +158,11 @@ fn format_replica_count(number: usize) -> String {
 }
 
 /// The text and the JSON of a drain: what the brokers still lead, and what is copied or stays.
-fn render_drained(progress: &DrainProgress) -> (String, Value) {
+fn render_drained(
+    progress: &DrainProgress,
+    plan: &ReassignmentPlan,
+    rejected: Option<&RejectedMoves>,
+) -> (String, Value) {
     let &DrainProgress { only_leaders, leads, moved, copies, kept, .. } = progress;
     let drained = &progress.brokers;
     let subject = if drained.len() == 1 { "Broker" } else { "Brokers" };
@@ -172,10 +177,13 @@ fn render_drained(progress: &DrainProgress) -> (String, Value) {
             format_counted_noun(leads, "partition")
         ),
     };
-    if !progress.stuck_leaders.is_empty() {
+    // A refused move has a reason of its own.
+    let mut unelected = progress.stuck_leaders.clone();
+    unelected.retain(|name| rejected.is_none_or(|rejected| !rejected.contains_key(name)));
+    if !unelected.is_empty() {
         text.push_str(&format!(
             " No other replica of {} was elected: it has to be in sync.",
-            format_partition_names(&progress.stuck_leaders)
+            format_partition_names(&unelected)
         ));
     }
     if copies > 0 {
@@ -187,10 +195,12 @@ fn render_drained(progress: &DrainProgress) -> (String, Value) {
         text.push_str(&format!(" {} copied to others.", format_partitions_were(moved)));
     }
     if kept > 0 && !only_leaders {
-        text.push_str(&format!(
-            " {} here: there are no more brokers than replicas.",
-            format_partitions_keep(kept)
-        ));
+        let reason = if plan.cordoned.iter().all(|broker| drained.contains(broker)) {
+            "there are no more brokers than replicas"
+        } else {
+            "no other broker can take a replica"
+        };
+        text.push_str(&format!(" {} here: {reason}.", format_partitions_keep(kept)));
     }
 
     let mut data = json!({
@@ -201,7 +211,7 @@ fn render_drained(progress: &DrainProgress) -> (String, Value) {
         "kept": kept,
     });
     if !progress.stuck_leaders.is_empty() {
-        data["still_led"] = json!(progress.stuck_leaders);
+        data["still_led"] = progress.stuck_leaders.iter().map(ToString::to_string).collect();
     }
     (text, data)
 }

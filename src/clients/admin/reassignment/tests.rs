@@ -17,7 +17,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_client::{ClientRequestError, DestinationBroker};
+use kafkarium_client::{ClientEnvironment, ClientRequestError, DestinationBroker};
 use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -36,6 +36,9 @@ struct FakeCluster {
     may_change: bool,
     /// Partitions that it refuses to move.
     rejected_partitions: Vec<i32>,
+    /// For each broker that has a cordon, whether each of its log directories is cordoned.
+    cordons: BTreeMap<i32, Vec<bool>>,
+    may_describe_log_dirs: bool,
     /// The most moves at once so far.
     max_concurrent: usize,
     waits: u32,
@@ -52,6 +55,8 @@ impl FakeCluster {
             settings: BTreeMap::new(),
             may_change: true,
             rejected_partitions: Vec::new(),
+            cordons: BTreeMap::new(),
+            may_describe_log_dirs: true,
             max_concurrent: 0,
             waits: 0,
             elections: 0,
@@ -112,9 +117,14 @@ impl FakeCluster {
 
     fn reassign(&mut self, request: &m::AlterPartitionReassignmentsRequest) -> Response {
         let requested = request.topics.iter().flat_map(|topic| &topic.partitions);
-        for part in
-            requested.filter(|part| !self.rejected_partitions.contains(&part.partition_index))
-        {
+        let is_cordoned =
+            |id: &m::BrokerId| self.cordons.get(&id.0).is_some_and(|dirs| !dirs.contains(&false));
+        let on_cordoned =
+            requested.clone().filter(|part| part.replicas.iter().flatten().any(is_cordoned));
+        let mut rejected = self.rejected_partitions.clone();
+        rejected.extend(on_cordoned.map(|part| part.partition_index));
+
+        for part in requested.filter(|part| !rejected.contains(&part.partition_index)) {
             let position =
                 &mut self.partitions[usize::try_from(part.partition_index).expect("positive")];
             position.1 = part.replicas.as_ref().map(|to| to.iter().map(|id| id.0).collect());
@@ -131,7 +141,7 @@ impl FakeCluster {
             part.with_error_code(ErrorCode::InvalidReplicaAssignment.code())
         };
         let topic = ReassignableTopicResponse::default().with_name(to_topic_name("orders"));
-        let topic = topic.with_partitions(self.rejected_partitions.iter().map(refused).collect());
+        let topic = topic.with_partitions(rejected.iter().map(refused).collect());
         let response =
             m::AlterPartitionReassignmentsResponse::default().with_responses(vec![topic]);
         Response::AlterPartitionReassignments(response)
@@ -178,6 +188,12 @@ impl FakeCluster {
 
     /// A new replica has a quarter of its data at the first check, and half at the next.
     fn describe_log_dirs(&self, broker: i32) -> Response {
+        if !self.may_describe_log_dirs {
+            let code = ErrorCode::ClusterAuthorizationFailed.code();
+            let response = m::DescribeLogDirsResponse::default().with_error_code(code);
+            return Response::DescribeLogDirs(response);
+        }
+
         let parts = self.partitions.iter().zip(0..).filter_map(|((now, to), index)| {
             let is_new = to.as_ref().is_some_and(|to| to.contains(&broker));
             let size = match now.contains(&broker) {
@@ -195,8 +211,12 @@ impl FakeCluster {
         let topic = DescribeLogDirsTopic::default()
             .with_name(to_topic_name("orders"))
             .with_partitions(parts.collect());
-        let result = DescribeLogDirsResult::default().with_topics(vec![topic]);
-        Response::DescribeLogDirs(m::DescribeLogDirsResponse::default().with_results(vec![result]))
+        let dirs = self.cordons.get(&broker).map_or(&[false][..], Vec::as_slice).iter();
+        let mut results = Vec::from_iter(
+            dirs.map(|flag| DescribeLogDirsResult::default().with_is_cordoned(*flag)),
+        );
+        results[0].topics = vec![topic];
+        Response::DescribeLogDirs(m::DescribeLogDirsResponse::default().with_results(results))
     }
 
     fn start_command(&mut self, line: &str) -> (String, Option<ReassignmentStateMachine>) {
@@ -245,6 +265,10 @@ impl Transport for FakeCluster {
     fn wait_before_retry(&mut self, _: Duration) -> bool {
         self.waits += 1;
         self.waits < 3
+    }
+
+    fn environment(&self) -> ClientEnvironment {
+        ClientEnvironment::Tcp
     }
 
     fn allows_cleanup(&self) -> bool {
@@ -601,4 +625,55 @@ fn cancelling_a_partition_removes_its_entries_and_the_rates_with_the_last() {
     assert_eq!((throttled_replicas(&fake, "follower"), fake.throttles().len()), (Some("1:3"), 8));
     cancel(&mut fake, "orders-1");
     assert_eq!(fake.throttles(), [""; 0]);
+}
+
+/// Four brokers, of which one has a cordon.
+fn cluster_with_cordon(broker: i32, dirs: &[bool]) -> FakeCluster {
+    FakeCluster { cordons: [(broker, dirs.to_vec())].into(), ..FakeCluster::new(4, 2) }
+}
+
+#[test]
+fn a_drain_avoids_a_broker_only_if_it_reports_all_directories_as_cordoned() {
+    let plans_for_broker_3 =
+        |mut fake: FakeCluster| fake.start_command("drain 2 --dry-run").0.contains("→ 1,3");
+    assert!(!plans_for_broker_3(cluster_with_cordon(3, &[true, true])));
+    assert!(plans_for_broker_3(cluster_with_cordon(3, &[true, false])));
+
+    let denied = FakeCluster { may_describe_log_dirs: false, ..cluster_with_cordon(3, &[true]) };
+    assert!(plans_for_broker_3(denied));
+
+    let mut fake = cluster_with_cordon(3, &[true]);
+    let (text, _) = fake.start_command("drain 2");
+    assert!(text.ends_with("Broker 3 is cordoned, and gets no new replica."), "{text}");
+    assert!(fake.partitions.iter().all(|(_, to)| *to == Some(vec![1, 4])));
+}
+
+#[test]
+fn a_cordoned_broker_is_drained_in_batches_although_a_new_order_is_refused() {
+    let mut fake = cluster_with_cordon(1, &[true]);
+    drop(fake.start_command("drain 1 --batch 1"));
+    assert_eq!(fake.moving(), [0]);
+}
+
+#[test]
+fn a_refused_order_of_replicas_is_explained_by_the_cordon() {
+    let refusal = |mut fake: FakeCluster| {
+        let command = parse_line("drain 1 --leaders").expect("a command");
+        match start_command(&command, &mut fake) {
+            Some((Reply::Failed { reason, .. }, _)) => reason,
+            _ => panic!("it has not failed"),
+        }
+    };
+    let explanation = "broker 2 is cordoned, and Kafka refuses even a new order of replicas";
+    let reason = refusal(cluster_with_cordon(2, &[true]));
+    assert!(reason.contains(explanation), "{reason}");
+
+    // Only one of the two partitions is refused.
+    let mut fake = cluster_with_cordon(2, &[true]);
+    fake.partitions[1].0 = vec![1, 3];
+    let reason = refusal(fake);
+    assert!(reason.contains(explanation) && !reason.contains("has to be in sync"), "{reason}");
+
+    let other = FakeCluster { rejected_partitions: vec![0, 1], ..cluster_with_cordon(4, &[true]) };
+    assert!(!refusal(other).contains("cordoned"));
 }

@@ -3,7 +3,7 @@
 //!
 //! Invariants: each step moves a replica from a broker to one that has at least two fewer, so the
 //! steps end. No step puts a replica into a rack that already has one of the partition, unless it
-//! comes from such a rack.
+//! comes from such a rack. No step moves a replica to or from a cordoned broker.
 
 use super::{ClusterReplicaPlacement, CurrentPartitionPlacement};
 use kafkarium_protocol::ids::BrokerId;
@@ -61,7 +61,7 @@ impl ReplicaCountsPerBroker {
 /// each broker.
 pub(super) struct ReplicaBalancer<'a> {
     layout: &'a ClusterReplicaPlacement,
-    /// The brokers that may get replicas.
+    /// The brokers that may have replicas. The cordoned ones among them get no new one.
     pub(super) allowed: BTreeSet<BrokerId>,
     /// The replicas of each partition.
     pub(super) assignments: Vec<Vec<BrokerId>>,
@@ -142,6 +142,10 @@ impl<'a> ReplicaBalancer<'a> {
         others.any(|other| self.is_same_rack(*other, broker))
     }
 
+    fn is_cordoned(&self, broker: BrokerId) -> bool {
+        self.layout.cordoned.contains(&broker)
+    }
+
     /// The best broker for another replica of a partition.
     fn best_broker_for_replica(
         &self,
@@ -150,11 +154,13 @@ impl<'a> ReplicaBalancer<'a> {
     ) -> Option<BrokerId> {
         let free =
             self.allowed.iter().copied().filter(|broker| !self.assignments[index].contains(broker));
-        free.filter(|broker| is_eligible(*broker)).min_by_key(|broker| {
-            let (of_topic, all) =
-                self.replicas.topic_and_total_counts(self.topic_of[index], *broker);
-            (self.is_rack_taken(index, *broker, None), of_topic, all)
-        })
+        free.filter(|broker| !self.is_cordoned(*broker) && is_eligible(*broker)).min_by_key(
+            |broker| {
+                let (of_topic, all) =
+                    self.replicas.topic_and_total_counts(self.topic_of[index], *broker);
+                (self.is_rack_taken(index, *broker, None), of_topic, all)
+            },
+        )
     }
 
     /// Adds replicas until there are `count`, or until no broker is left.
@@ -264,6 +270,7 @@ impl<'a> ReplicaBalancer<'a> {
             for _ in 0..self.assignments[index].len() {
                 let crowded = self.assignments[index].iter().copied().filter(|broker| {
                     self.allowed.contains(broker)
+                        && !self.is_cordoned(*broker)
                         && self.is_rack_taken(index, *broker, Some(*broker))
                 });
                 let is_first = |broker: &BrokerId| self.assignments[index].first() == Some(broker);
@@ -400,6 +407,9 @@ impl<'a> ReplicaBalancer<'a> {
         let members = &self.topic_partitions[topic];
 
         match target {
+            ReplicasOrLeaders::Replicas if self.is_cordoned(from) || self.is_cordoned(to) => {
+                return false;
+            }
             ReplicasOrLeaders::Replicas => {
                 // A replica may join another one in a rack only if it shares its rack already.
                 let may_go = |index: &&usize| {

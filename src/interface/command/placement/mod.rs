@@ -4,8 +4,8 @@
 //! Invariants: as few replicas as possible move; if the assignment is already as requested, none
 //! does. A partition keeps its replication factor unless another one is requested. No two replicas
 //! of a partition are placed in one rack while there is a rack without any. A replica on a broker
-//! that is down stays unless its removal is requested. Only explicit replicas redirect a move in
-//! progress.
+//! that is down stays unless its removal is requested. So does one on a cordoned broker, which gets
+//! no new replica. Only explicit replicas redirect a move in progress.
 //!
 //! Not here: requests to a cluster (`admin::reassignment`).
 
@@ -17,8 +17,8 @@ mod property_tests;
 mod tests;
 
 pub use plan::{
-    PartitionMove, ReassignmentPlan, THROTTLED_REPLICAS_BYTES_MAX, format_kafka_reassign_flags,
-    format_partition_names,
+    PartitionMove, ReassignmentPlan, THROTTLED_REPLICAS_BYTES_MAX, describe_cordons,
+    format_kafka_reassign_flags, format_partition_names,
 };
 
 use crate::{
@@ -73,6 +73,8 @@ impl CurrentPartitionPlacement {
 pub struct ClusterReplicaPlacement {
     /// The running brokers, and their racks.
     pub brokers: BTreeMap<BrokerId, Option<String>>,
+    /// Those of them whose log directories are all cordoned (KIP-1066).
+    pub cordoned: BTreeSet<BrokerId>,
     /// Every partition, ordered by name.
     pub partitions: Vec<CurrentPartitionPlacement>,
 }
@@ -206,6 +208,7 @@ impl ClusterReplicaPlacement {
         };
         let mut plan = ReassignmentPlan {
             may_redirect: matches!(goal, ReassignmentGoal::Explicit { .. }),
+            cordoned: self.cordoned.clone(),
             ..ReassignmentPlan::default()
         };
         for (current, decision) in decisions {
@@ -240,6 +243,12 @@ impl ClusterReplicaPlacement {
         }
     }
 
+    /// The error for a goal that needs a new replica on a cordoned broker.
+    fn cordon_error(&self, partition: &PartitionArg) -> PlacementError {
+        let cordons = describe_cordons(&self.cordoned);
+        PlacementError::Impossible(format!("{partition} cannot get its new replicas: {cordons}"))
+    }
+
     fn plan_explicit(
         &self,
         partitions: &[PartitionArg],
@@ -256,9 +265,13 @@ impl ClusterReplicaPlacement {
 
         let assign = |named: &PartitionArg| {
             let found = self.partitions.iter().find(|placed| placed.partition == *named);
-            found
-                .map(|placed| (placed, Decision::Assign(to.to_vec())))
-                .ok_or_else(|| PlacementError::UnknownPartition(named.clone()))
+            let placed = found.ok_or_else(|| PlacementError::UnknownPartition(named.clone()))?;
+
+            let is_new = |id| !placed.replicas.contains(id) && !placed.removing.contains(id);
+            if to.iter().any(|id| self.cordoned.contains(id) && is_new(id)) {
+                return Err(self.cordon_error(named));
+            }
+            Ok((placed, Decision::Assign(to.to_vec())))
         };
         partitions.iter().map(assign).collect()
     }
@@ -325,6 +338,11 @@ impl ClusterReplicaPlacement {
         // The other partitions are placed around the moves in progress. Such a move has another
         // target only if the result can still be improved by changing it.
         let assignments = spread(&is_moving);
+        if let Some((placed, _)) =
+            iter::zip(&current, &assignments).find(|(placed, to)| to.len() < placed.replicas.len())
+        {
+            return Err(self.cordon_error(&placed.partition));
+        }
         let ideal = is_moving.contains(&true).then(|| spread(&vec![false; current.len()]));
 
         let decide = |(index, to): (usize, Vec<BrokerId>)| {
@@ -419,6 +437,10 @@ impl ClusterReplicaPlacement {
 
             balancer.add_replicas(index, wanted);
             if balancer.assignments[index].len() < wanted {
+                if wanted <= self.brokers.len() {
+                    return Err(self.cordon_error(&current.partition));
+                }
+
                 let replicas = format_counted_noun(wanted, "replica");
                 let brokers = format_counted_noun(self.brokers.len(), "broker");
                 let run = if self.brokers.len() == 1 { "runs" } else { "run" };

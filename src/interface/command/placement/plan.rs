@@ -6,7 +6,7 @@
 use super::{ClusterReplicaPlacement, CurrentPartitionPlacement};
 use crate::values::join_ids;
 use crate::{PartitionArg, ReassignOptions};
-use kafkarium_base::format::format_bytes;
+use kafkarium_base::format::{capitalize, format_bytes};
 use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
@@ -69,6 +69,8 @@ pub struct ReassignmentPlan {
     pub moving_elsewhere: Vec<PartitionArg>,
     /// Partitions that are left alone, because the rack of a broker that is down is unknown.
     pub on_dead_brokers: Vec<PartitionArg>,
+    /// The brokers that get no new replica, because their log directories are all cordoned.
+    pub cordoned: BTreeSet<BrokerId>,
     /// Whether its moves replace moves in progress that have other targets.
     pub may_redirect: bool,
     /// The rate of moves in progress that `throttle` replaces, in bytes per second.
@@ -81,6 +83,14 @@ pub fn format_partition_names(names: &[impl ToString]) -> String {
     match names.len().saturating_sub(NAMES_MAX) {
         0 => shown,
         more => format!("{shown} and {more} more"),
+    }
+}
+
+/// `broker 2 is cordoned`, `brokers 2,3 are cordoned`.
+pub fn describe_cordons(brokers: &BTreeSet<BrokerId>) -> String {
+    match Vec::from_iter(brokers.iter().copied()).as_slice() {
+        [broker] => format!("broker {broker} is cordoned"),
+        brokers => format!("brokers {} are cordoned", join_ids(brokers)),
     }
 }
 
@@ -256,7 +266,8 @@ impl ReassignmentPlan {
         })
     }
 
-    /// The partitions that are left alone and the rate that is replaced, a sentence each.
+    /// The partitions that are left alone, the cordons and the rate that is replaced, a sentence
+    /// each.
     pub fn notes(&self) -> Vec<String> {
         let left_alone = |names: &[PartitionArg], why_one: &str, why_several: &str| {
             let (verb, why) = match names.len() {
@@ -284,7 +295,11 @@ impl ReassignmentPlan {
                 format_bytes(old)
             )
         });
-        [moving, dead, rate].into_iter().flatten().collect()
+        let cordons = (!self.cordoned.is_empty()).then(|| {
+            let gets = if self.cordoned.len() == 1 { "gets" } else { "get" };
+            format!("{}, and {gets} no new replica.", capitalize(&describe_cordons(&self.cordoned)))
+        });
+        [moving, dead, cordons, rate].into_iter().flatten().collect()
     }
 
     /// The leaders that change without a move, in a sentence.

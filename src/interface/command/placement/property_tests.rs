@@ -51,7 +51,8 @@ fn clusters() -> impl Strategy<Value = SeededCluster> {
         let mut brokers = racks.clone();
         brokers.retain(|id, _| !dead.contains(id));
         let partitions = partitions.into_iter().zip(0..).map(place).collect();
-        SeededCluster { layout: ClusterReplicaPlacement { brokers, partitions }, racks }
+        let layout = ClusterReplicaPlacement { brokers, cordoned: BTreeSet::new(), partitions };
+        SeededCluster { layout, racks }
     })
 }
 

@@ -34,7 +34,7 @@ fn layout(racks: &str, partitions: Vec<CurrentPartitionPlacement>) -> ClusterRep
     let racks = racks.chars().zip(1..);
     let brokers =
         racks.map(|(rack, id)| (BrokerId(id), Some(rack.to_string()).filter(|rack| rack != " ")));
-    ClusterReplicaPlacement { brokers: brokers.collect(), partitions }
+    ClusterReplicaPlacement { brokers: brokers.collect(), cordoned: BTreeSet::new(), partitions }
 }
 
 fn whole_plan(layout: &ClusterReplicaPlacement, line: &str) -> Result<ReassignmentPlan, String> {
@@ -338,4 +338,50 @@ fn a_throttled_batch_fits_into_the_list_of_its_topic() {
     assert_eq!(batch_size(3_000, "drain 1"), usize::MAX);
     assert_eq!(batch_size(3_000, "drain 1 --throttle 1MB/s"), 1_170);
     assert_eq!(batch_size(3_000, "drain 1 --throttle 1MB/s --batch 10"), 10);
+}
+
+/// Four brokers. Broker 2 has two replicas of `orders`, broker 4 has none, and both are cordoned.
+fn cordoned_layout(racks: &str) -> ClusterReplicaPlacement {
+    let replicas: [&[i32]; 6] = [&[1, 2], &[1, 2], &[1], &[1], &[1], &[1]];
+    let all = replicas.iter().zip(0..).map(|(on, number)| placed("orders", number, on, on));
+    ClusterReplicaPlacement {
+        cordoned: BTreeSet::from_iter(ids(&[2, 4])),
+        ..layout(racks, all.collect())
+    }
+}
+
+#[test]
+fn a_cordoned_broker_keeps_its_replicas_and_gets_no_new_one() {
+    let lines =
+        ["drain 1", "spread", "topic replicate orders 2", "reassign topic orders --to 2,3,4"];
+    for (racks, line) in ["    ", "aabc"].into_iter().flat_map(|one| lines.map(|line| (one, line)))
+    {
+        let cordoned = cordoned_layout(racks);
+        let counts = |layout: &ClusterReplicaPlacement| {
+            broker_counts(&apply_moves(layout, &plan(layout, line).expect("a plan")), "orders").0
+        };
+        let after = counts(&cordoned);
+        assert!(after[1] == 2 && after[2] > 0 && after[3] == 0, "{line}: {after:?}");
+
+        let notes = whole_plan(&cordoned, line).expect("a plan").notes();
+        assert_eq!(notes, ["Brokers 2,4 are cordoned, and get no new replica."]);
+
+        let open = ClusterReplicaPlacement { cordoned: BTreeSet::new(), ..cordoned };
+        assert!(counts(&open)[3] > 0, "{line}");
+    }
+}
+
+#[test]
+fn a_goal_that_needs_a_cordoned_broker_is_refused() {
+    let layout = cordoned_layout("    ");
+    let refusal = "orders-2 cannot get its new replicas: brokers 2,4 are cordoned";
+    for line in ["topic replicate orders 3", "reassign start orders-2 --to 2"] {
+        assert_eq!(plan(&layout, line), Err(refusal.to_owned()), "{line}");
+    }
+    let error = plan(&layout, "reassign topic orders --to 2,4").expect_err("both are cordoned");
+    assert!(error.starts_with("orders-0 cannot get its new replicas"), "{error}");
+
+    assert!(plan(&layout, "reassign start orders-0 --to 2,3").is_ok());
+    let drained = apply_moves(&layout, &plan(&layout, "drain 2").expect("a plan"));
+    assert_eq!(broker_counts(&drained, "orders").0, [6, 0, 2, 0]);
 }

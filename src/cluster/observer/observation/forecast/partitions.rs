@@ -14,6 +14,7 @@ use kafkarium_command::values::{PartitionArg, join_ids};
 use kafkarium_command::{Command, TopicCommand, resolve_selector};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome};
+use std::collections::BTreeSet;
 
 impl Forecaster<'_> {
     /// Why a command for topics would be refused, or what it would remove or reorder.
@@ -303,6 +304,7 @@ impl Forecaster<'_> {
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
         ClusterReplicaPlacement {
             brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(),
+            cordoned: BTreeSet::new(),
             partitions,
         }
     }
