@@ -301,7 +301,7 @@ pub fn topic_config(image: &MetadataImage, cluster: &ClusterConfig, topic: &str)
 }
 
 /// A topic's configuration on one broker.
-pub(crate) fn topic_config_for_broker(
+pub fn topic_config_for_broker(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     broker: BrokerId,

@@ -69,7 +69,7 @@ pub struct HealthSummary {
     pub no_topics: bool,
 }
 
-/// A reassignment whose new replica cannot fetch.
+/// A reassignment whose new replica cannot fetch, or not fast enough.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockedMove {
     pub name: PartitionName,
@@ -78,7 +78,7 @@ pub struct BlockedMove {
     pub obstacle: MoveObstacle,
 }
 
-/// Why a new replica cannot fetch.
+/// Why a new replica cannot catch up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MoveObstacle {
     /// Its broker is down, or has not finished its start.
@@ -87,6 +87,12 @@ pub enum MoveObstacle {
     NoLeader,
     /// The link to this leader delivers nothing.
     LinkDown(BrokerId),
+    /// More is written to the partitions that share a throttle than it lets pass. Both are in bytes
+    /// per second.
+    Throttled {
+        throttle: u64,
+        written: u64,
+    },
 }
 
 /// An active controller whose records do not reach a majority of the voters.

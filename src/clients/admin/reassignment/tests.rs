@@ -39,6 +39,8 @@ struct FakeCluster {
     /// For each broker that has a cordon, whether each of its log directories is cordoned.
     cordons: BTreeMap<i32, Vec<bool>>,
     may_describe_log_dirs: bool,
+    /// The bytes by which the log of each leader grows during a wait.
+    written: u64,
     /// The most moves at once so far.
     max_concurrent: usize,
     waits: u32,
@@ -57,6 +59,7 @@ impl FakeCluster {
             rejected_partitions: Vec::new(),
             cordons: BTreeMap::new(),
             may_describe_log_dirs: true,
+            written: 0,
             max_concurrent: 0,
             waits: 0,
             elections: 0,
@@ -197,7 +200,7 @@ impl FakeCluster {
         let parts = self.partitions.iter().zip(0..).filter_map(|((now, to), index)| {
             let is_new = to.as_ref().is_some_and(|to| to.contains(&broker));
             let size = match now.contains(&broker) {
-                true => SIZE,
+                true => SIZE + self.written * u64::from(self.waits),
                 false if is_new => SIZE / 4 * u64::from(self.waits + 1),
                 false => return None,
             };
@@ -676,4 +679,31 @@ fn a_refused_order_of_replicas_is_explained_by_the_cordon() {
 
     let other = FakeCluster { rejected_partitions: vec![0, 1], ..cluster_with_cordon(4, &[true]) };
     assert!(!refusal(other).contains("cordoned"));
+}
+
+#[test]
+fn the_time_left_follows_from_how_fast_the_gap_shrinks() {
+    // The new replica grows by 1 MB in the second that is measured, and then has 2 MB.
+    let summary = |written, options: &str| {
+        let mut fake = FakeCluster { written, ..FakeCluster::new(3, 1) };
+        drop(fake.start_command(&format!("topic replicate orders 3 {options}")));
+        match super::list_ongoing_reassignments(&mut fake).map(Reply::from) {
+            Ok(Reply::Done { text, .. }) => {
+                text.rsplit_once("to copy · ").expect("an estimate").1.to_owned()
+            }
+            _ => panic!("failed"),
+        }
+    };
+
+    assert_eq!(summary(0, ""), "1.0 MB/s · about 2 s left");
+    assert_eq!(summary(500_000, "--throttle 1MB/s"), "1.0 MB/s · about 5 s left");
+    assert_eq!(
+        summary(1_500_000, ""),
+        "the gap on broker 3 has not shrunk: 1.5 MB/s are written, and 1.0 MB/s are copied"
+    );
+    assert_eq!(
+        summary(50_000, "--throttle 10kB/s"),
+        "broker 3 cannot catch up: its throttle is 10.0 kB/s, and 50.0 kB/s are written",
+        "a burst exceeds the throttle"
+    );
 }

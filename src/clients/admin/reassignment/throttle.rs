@@ -92,6 +92,22 @@ impl ConfiguredReplicationThrottles {
         self.rates.iter().filter_map(|(.., rate)| rate.trim().parse().ok()).min()
     }
 
+    /// The rate at which a broker may receive the new replicas of these topics, in bytes per
+    /// second; `None` unless all of them are throttled.
+    pub(super) fn follower_rate<'a>(
+        &self,
+        broker: BrokerId,
+        mut topics: impl Iterator<Item = &'a String>,
+    ) -> Option<u64> {
+        let [_, follower_rate] = RATE_CONFIGS;
+        let broker = broker.to_string();
+        let (.., rate) =
+            self.rates.iter().find(|(name, key, _)| *name == broker && key == follower_rate)?;
+
+        let is_throttled = |topic| self.topics.contains(topic) || self.permanent.contains(topic);
+        if topics.all(is_throttled) { rate.trim().parse().ok() } else { None }
+    }
+
     /// The rate that a move with the rate `new` would replace, in bytes per second.
     pub(super) fn rate_replaced_by(&self, new: u64) -> Option<u64> {
         let is_in_use = self.permanent.is_empty() && !self.topics.is_empty();

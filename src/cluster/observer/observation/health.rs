@@ -203,20 +203,22 @@ impl<'a> HealthReader<'a> {
         unhealthy.filter(is_replaced).filter(acts_as_leader).collect()
     }
 
-    /// The first reassignment whose new replica cannot fetch.
+    /// The first reassignment whose new replica cannot fetch, or else one that its throttle keeps
+    /// from ending.
     fn blocked_move(&self) -> Option<BlockedMove> {
         if self.partitions.health_counts().moving == 0 {
             return None;
         }
 
-        self.partitions.iter().find_map(|partition| {
+        let blocked = self.partitions.iter().find_map(|partition| {
             let state = &partition.state;
             let mut copying = state.adding.iter().filter(|id| !state.isr.contains(id));
             copying.find_map(|&broker| {
                 let obstacle = self.move_obstacle(partition, broker)?;
                 Some(BlockedMove { name: partition.name.clone(), broker, obstacle })
             })
-        })
+        });
+        blocked.or_else(|| self.diagnoser.move_behind_throttle())
     }
 
     fn move_obstacle(&self, partition: &ObservedPartition, id: BrokerId) -> Option<MoveObstacle> {

@@ -9,7 +9,9 @@ use crate::{
     StuckReason, UncleanElection, UnhealthyPartition, VoterShortage,
 };
 use crate::{BlockedMove, LongTransaction, LongTransactionState, MoveObstacle};
-use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
+use kafkarium_base::format::{
+    format_bytes, format_counted_noun, format_duration, format_thousands, inflect,
+};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
 /// `1,204 records`.
@@ -432,6 +434,16 @@ impl Finding {
                 blocked: Some(BlockedMove { name, broker, obstacle }), ..
             } => {
                 let cause = match obstacle {
+                    MoveObstacle::Throttled { throttle, written } => {
+                        let [throttle, written] = [*throttle, *written].map(format_bytes);
+                        return vec![
+                            format!(
+                                "The new replica of {name} on broker {broker} cannot catch up: the \
+                                 throttle is {throttle}/s, and {written}/s are written."
+                            ),
+                            "The same command with a higher --throttle lets it end.".to_owned(),
+                        ];
+                    }
                     MoveObstacle::NotServing => "that broker is not running".to_owned(),
                     MoveObstacle::DiskFull => "its disk is full".to_owned(),
                     MoveObstacle::NoLeader => "the partition has no leader".to_owned(),

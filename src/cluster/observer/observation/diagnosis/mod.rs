@@ -13,6 +13,7 @@ mod cluster;
 mod coordinators;
 mod lag;
 mod measurements;
+mod moves;
 mod symptoms;
 
 pub(super) use lag::describe_awaited_members;
