@@ -2,6 +2,7 @@
 //!
 //! Not here: their ranking and their remedies (`assessment`).
 
+use crate::accounts::LostOffsets;
 use crate::{
     BrokerId, BrokerState, ClientError, ClusterProblemDiagnosis, GroupLagDiagnosis, Measured,
     PartitionCount, PartitionName, PartitionSeverity, QuorumOutage, StuckGroup,
@@ -200,6 +201,8 @@ pub struct LostRecords {
     pub first_offset: i64,
     /// Last lost offset.
     pub last_offset: i64,
+    /// What each partition has lost, beginning with `name`; empty in earlier recordings.
+    pub partitions: Vec<LostOffsets>,
     /// The rule that lost them: `acks=1 and the leader died`.
     pub rule: String,
     /// The count has risen within [`crate::assessment::RECENT_LOSS_MS`].
@@ -210,6 +213,12 @@ impl LostRecords {
     /// The count of the newest loss.
     pub fn newest_count(&self) -> Measured {
         self.count.map(|count| count.saturating_sub(self.earlier))
+    }
+
+    /// Whether the first partition has all records of the newest loss.
+    pub fn is_in_one_partition(&self) -> bool {
+        self.partitions.len() <= 1
+            && self.newest_count().value() <= Some(self.last_offset.abs_diff(self.first_offset) + 1)
     }
 
     /// The count of one topic; `None` if it is not known to have lost any.

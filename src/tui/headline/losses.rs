@@ -41,14 +41,12 @@ pub(super) fn records_lost_headline(lost: &LostRecords) -> StatusHeadline {
             format_offset(lost.last_offset)
         )
     };
-    // The count is that of all partitions, and the offsets are those of the first one.
-    let is_only_partition =
-        lost.newest_count().value() <= Some(lost.last_offset.abs_diff(lost.first_offset) + 1);
     let newest = match lost.earlier {
         0 => String::new(),
         _ => format!(", the last {}", lost.newest_count().format(format_count)),
     };
-    let place = if is_only_partition {
+    // The count is that of all partitions, and the offsets are those of the first one.
+    let place = if lost.is_in_one_partition() {
         format!("{newest} in {}", lost.name)
     } else {
         format!("{newest}, some in {}", lost.name)

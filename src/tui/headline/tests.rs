@@ -115,6 +115,7 @@ fn records_lost(is_recent: bool) -> Option<LostRecords> {
         by_topic: Vec::new(),
         first_offset: 12_840,
         last_offset: 12_853,
+        partitions: Vec::new(),
         rule,
         is_recent,
     })

@@ -137,6 +137,7 @@ fn the_ledger_shows_the_losses_of_other_programs() {
             by_topic: Vec::new(),
             first_offset: 0,
             last_offset: 213,
+            partitions: Vec::new(),
             rule: String::new(),
             is_recent: true,
         });

@@ -723,9 +723,11 @@ impl AckAudit {
         let topics = self.report(pass, image);
         let count = topics.iter().map(|topic| topic.lost).sum();
 
-        // The report has the total count, and the offsets of the first loss.
+        // The report has the total count, and the offsets of the first partition with a loss.
         let lost = topics.iter().find_map(|topic| {
-            let LostOffsetRange { partition, first_offset, last_offset } = *topic.losses.first()?;
+            let LostOffsetRange { partition, first_offset, .. } = *topic.losses.first()?;
+            let in_partition = topic.losses.iter().filter(|range| range.partition == partition);
+            let last_offset = in_partition.map(|range| range.last_offset).max()?;
             let id = PartitionId::new(*image.topic_ids.get(&topic.topic)?, partition);
             let audit = self.partitions.get(&id)?;
             let acks = if audit.has_leader_acks { Acks::Leader } else { Acks::All };

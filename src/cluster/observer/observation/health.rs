@@ -18,7 +18,7 @@ use crate::observation::groups::ObservedGroups;
 use crate::observation::host_info::HostInfo;
 use crate::observation::io_anomalies::BrokerIoAnomalyDetector;
 use crate::observation::ledger::ObservedLedger;
-use crate::observation::losses::ObservedLosses;
+use crate::observation::losses::{Loss, ObservedLosses};
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::observation::partitions::elections::ObservedElections;
@@ -386,7 +386,7 @@ impl<'a> HealthReader<'a> {
     }
 
     /// The acknowledged records that the ledger has found lost; `None` if there are none.
-    fn lost_records(&self) -> Option<LostRecords> {
+    pub(super) fn lost_records(&self) -> Option<LostRecords> {
         let report = self.ledger.loss_report().filter(|report| report.counts.lost > 0)?;
         let all = report.lost.as_ref()?;
         // An older recording has only the sum of the losses.
@@ -408,6 +408,7 @@ impl<'a> HealthReader<'a> {
             by_topic: self.ledger.lost_by_topic(),
             first_offset: loss.first_offset,
             last_offset: loss.last_offset,
+            partitions: newest.map(Loss::newest_offsets).unwrap_or_default(),
             rule: self.describe_loss_cause(loss),
             is_recent: recent.next().is_some(),
         })

@@ -11,7 +11,9 @@ use super::ledger::ObservedLedger;
 use super::partition::ObservedPartition;
 use super::partitions::ObservedPartitions;
 use super::partitions::handovers::Handover;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::PartitionId;
+use kafkarium_view::accounts::LostOffsets;
 use kafkarium_view::ledger::AckedRecordLoss;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -35,6 +37,14 @@ pub(crate) struct LostRange {
     handover: Option<Handover>,
 }
 
+/// All that one loss has cost a partition. Records that are not lost can lie between its offsets.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct PartitionLoss {
+    pub(crate) offsets: LostOffsets,
+    /// The event of the election, if that is known.
+    pub(crate) election: Option<CausalEventId>,
+}
+
 /// The newest loss, and what is kept of the earlier ones.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Loss {
@@ -45,6 +55,11 @@ pub(crate) struct Loss {
     /// How many records earlier losses have cost.
     pub(crate) earlier_count: u64,
     earlier_ranges: Vec<LostRange>,
+    /// The same ranges, summed up for each partition and loss. Older recordings lack them.
+    #[serde(default)]
+    pub(crate) partitions: Vec<PartitionLoss>,
+    #[serde(default)]
+    pub(crate) earlier_partitions: Vec<PartitionLoss>,
 }
 
 impl Loss {
@@ -53,7 +68,12 @@ impl Loss {
         self.ranges.first()?.handover
     }
 
-    fn all_ranges(&self) -> impl Iterator<Item = &LostRange> {
+    /// What the newest loss has cost each partition.
+    pub(crate) fn newest_offsets(&self) -> Vec<LostOffsets> {
+        self.partitions.iter().map(|loss| loss.offsets.clone()).collect()
+    }
+
+    pub(crate) fn all_ranges(&self) -> impl Iterator<Item = &LostRange> {
         self.ranges.iter().chain(&self.earlier_ranges)
     }
 
@@ -205,24 +225,31 @@ fn newest_loss(ranges: Vec<TiedRange<'_>>, all: AckedRecordLoss) -> Loss {
     let newest_ms = ranges.iter().map(|one| one.elected_ms()).max().unwrap_or(0);
     let (mut newest, mut earlier): (Vec<_>, Vec<_>) =
         ranges.into_iter().partition(|one| one.elected_ms() + SAME_LOSS_MS >= newest_ms);
-    earlier.sort_by_key(|one| Reverse(one.elected_ms()));
+    earlier.sort_by_key(|one| (Reverse(one.elected_ms()), &one.reported.partition));
 
     // The partition that the loss is described by comes first.
     newest.sort_by_key(|one| {
         let name = &one.reported.partition;
         (*name != all.partition, name, one.range.first_offset)
     });
-    let records = match newest.first() {
-        Some(first) if !earlier.is_empty() => {
-            let in_partition =
-                newest.iter().filter(|one| one.range.partition == first.range.partition);
-            AckedRecordLoss {
-                count: newest.iter().map(TiedRange::count).sum::<u64>().min(all.count),
-                first_offset: first.range.first_offset,
-                last_offset: in_partition.map(|one| one.range.last_offset).max().unwrap_or(0),
-                ..first.reported.clone()
-            }
-        }
+    let partitions =
+        sum_up(newest.chunk_by(|one, next| one.range.partition == next.range.partition));
+    let earlier_partitions = sum_up(earlier.chunk_by(|one, next| {
+        one.range.partition == next.range.partition && one.elected_ms() == next.elected_ms()
+    }));
+
+    let count = if earlier.is_empty() {
+        all.count
+    } else {
+        newest.iter().map(TiedRange::count).sum::<u64>().min(all.count)
+    };
+    let records = match (newest.first(), partitions.first()) {
+        (Some(first), Some(PartitionLoss { offsets, .. })) => AckedRecordLoss {
+            count,
+            first_offset: offsets.first_offset,
+            last_offset: offsets.last_offset,
+            ..first.reported.clone()
+        },
         _ => all.clone(),
     };
 
@@ -233,5 +260,24 @@ fn newest_loss(ranges: Vec<TiedRange<'_>>, all: AckedRecordLoss) -> Loss {
         records,
         ranges: kept(&newest),
         earlier_ranges: kept(&earlier),
+        partitions,
+        earlier_partitions,
     }
+}
+
+/// The sum of each of these sets of ranges. A set is of one partition.
+fn sum_up<'a>(sets: impl Iterator<Item = &'a [TiedRange<'a>]>) -> Vec<PartitionLoss> {
+    let sum = |ranges: &[TiedRange<'_>]| {
+        let TiedRange { range, reported } = ranges.first()?;
+        let offsets = LostOffsets {
+            topic: reported.partition.topic.clone(),
+            partition: reported.partition.partition,
+            first_offset: ranges.iter().map(|one| one.range.first_offset).min()?,
+            last_offset: ranges.iter().map(|one| one.range.last_offset).max()?,
+            records: ranges.iter().map(TiedRange::count).sum(),
+        };
+        let election = range.handover.and_then(|handover| handover.election);
+        Some(PartitionLoss { offsets, election: election.map(|election| election.event) })
+    };
+    sets.take(RANGES_MAX).filter_map(sum).collect()
 }

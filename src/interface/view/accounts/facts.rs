@@ -10,7 +10,7 @@ use kafkarium_command::predicate::Count;
 use std::sync::Arc;
 
 /// The most partitions that a sentence about a loss names.
-const NAMED_LOSSES_MAX: usize = 3;
+const NAMED_LOSSES_MAX: usize = 6;
 
 /// Whether a fact needs attention.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,14 +94,25 @@ impl LostOffsets {
             format!("{topic}-{partition}, offsets {first_offset} to {last_offset}")
         }
     }
+
+    /// `6 in orders-0, offsets 54 to 59`
+    fn count_and_location(&self) -> String {
+        format!("{} in {}", format_number(self.records), self.location())
+    }
 }
 
-/// Where records are lost: `pay-0, offsets 4 to 9; pay-2, offset 7`.
+/// Where records are lost. Several places have their counts:
+/// `6 in pay-0, offsets 4 to 9; 1 in pay-2, offset 7`.
 pub fn format_losses(losses: &[LostOffsets]) -> String {
-    let mut places =
-        Vec::from_iter(losses.iter().take(NAMED_LOSSES_MAX).map(LostOffsets::location));
-    if losses.len() > NAMED_LOSSES_MAX {
-        places.push(format!("and {} more", losses.len() - NAMED_LOSSES_MAX));
+    if let [only] = losses {
+        return only.location();
+    }
+
+    let (named, others) = losses.split_at(losses.len().min(NAMED_LOSSES_MAX));
+    let mut places = Vec::from_iter(named.iter().map(LostOffsets::count_and_location));
+    if !others.is_empty() {
+        let records = others.iter().map(|loss| loss.records).sum();
+        places.push(format!("and {} elsewhere", format_number(records)));
     }
     places.join("; ")
 }
@@ -112,8 +123,7 @@ impl ProducerAccount {
         let mut facts = vec![self.acknowledged_fact()];
         facts.push(count_fact("lost", &self.lost, FactLevel::Alarm));
         for loss in &self.losses {
-            let text = format!("{} in {}", format_number(loss.records), loss.location());
-            facts.push(AccountFact::new("", FactLevel::Alarm, text));
+            facts.push(AccountFact::new("", FactLevel::Alarm, loss.count_and_location()));
         }
 
         match self.latency {

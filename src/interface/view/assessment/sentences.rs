@@ -3,12 +3,13 @@
 //! Invariant: a sentence states only what the finding holds.
 
 use super::{Finding, Problem, Remedy};
+use crate::accounts::format_losses;
 use crate::{
     AttachedClusterDataKind, BrokerId, BrokerState, CommitBeyondLogEnd, DiagnosisCause, NodeName,
     PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup,
     StuckReason, UncleanElection, UnhealthyPartition, VoterShortage,
 };
-use crate::{BlockedMove, LongTransaction, LongTransactionState, MoveObstacle};
+use crate::{BlockedMove, LongTransaction, LongTransactionState, LostRecords, MoveObstacle};
 use kafkarium_base::format::{
     format_bytes, format_counted_noun, format_duration, format_thousands, inflect,
 };
@@ -163,6 +164,26 @@ fn transaction_reasons(long: &LongTransaction) -> Vec<String> {
 
     if long.blocked.is_some() && long.transaction_count > 1 {
         reasons.push(format!("It is the oldest of {} such transactions.", long.transaction_count));
+    }
+    reasons
+}
+
+/// Where the newest loss begins and by which rule, its partitions, and the earlier losses.
+fn loss_reasons(lost: &LostRecords) -> Vec<String> {
+    let LostRecords { first_offset, name, rule, .. } = lost;
+    let mut reasons = vec![if lost.earlier == 0 {
+        format!("The first is offset {first_offset} of {name}: {rule}.")
+    } else {
+        let newest = lost.newest_count().describe(|count| format_records(count, "record"));
+        format!("The newest loss is {newest}, from offset {first_offset} of {name}: {rule}.")
+    }];
+
+    if lost.newest_count().value() > Some(1) && !lost.partitions.is_empty() {
+        reasons.push(format!("Lost records: {}.", format_losses(&lost.partitions)));
+    }
+    if lost.earlier > 0 {
+        let earlier = format_records(lost.earlier, "record");
+        reasons.push(format!("Earlier elections have lost {earlier}."));
     }
     reasons
 }
@@ -394,20 +415,7 @@ impl Finding {
                                                    voters, so no leader or ISR changes."
                 .to_owned(),
 
-            Problem::RecordsLost(lost) if lost.earlier > 0 => format!(
-                "The newest loss is {}, from offset {} of {}: {}. Earlier elections have lost {}.",
-                lost.newest_count().describe(|count| format_records(count, "record")),
-                lost.first_offset,
-                lost.name,
-                lost.rule,
-                format_records(lost.earlier, "record")
-            ),
-            Problem::RecordsLost(lost) => {
-                format!(
-                    "The first is offset {} of {}: {}.",
-                    lost.first_offset, lost.name, lost.rule
-                )
-            }
+            Problem::RecordsLost(lost) => return loss_reasons(lost),
             Problem::DiskLoss(loss) => format!("Broker {}'s disk is damaged.", loss.broker),
             Problem::UncleanElection(UncleanElection { leader, lost_offsets: 0, .. }) => {
                 format!("Its leader {leader} was last seen out of sync before that.")

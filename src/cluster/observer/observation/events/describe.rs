@@ -696,7 +696,8 @@ impl Observer {
 
         let count = i64::try_from(loss.count).unwrap_or(i64::MAX);
         // The count is that of all partitions, and the offsets are those of the first one.
-        let is_only_partition = loss.count <= loss.last_offset.abs_diff(loss.first_offset) + 1;
+        let is_only_partition = newest.partitions.len() <= 1
+            && loss.count <= loss.last_offset.abs_diff(loss.first_offset) + 1;
         let earlier = match newest.earlier_count {
             0 => String::new(),
             count => format!(", after {count} earlier"),

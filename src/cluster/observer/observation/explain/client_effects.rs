@@ -110,8 +110,7 @@ impl Explainer<'_> {
         if matches!(about, ExplanationSubject::Application(_) | ExplanationSubject::Group(_)) {
             return Vec::new();
         }
-        let steps = explanation.steps.iter().filter(|step| !step.expected && is_fault(step.kind));
-        let faults = Vec::from_iter(steps.filter_map(|step| self.fault_of_step(step)));
+        let faults = self.faults_in(explanation);
         let Some(mut span) = self.fault_span(&faults) else { return Vec::new() };
 
         let mut effects = Vec::new();
@@ -167,6 +166,12 @@ impl Explainer<'_> {
             Severity::ShortWait(_) | Severity::Lag(_) => Kind::Mark,
         };
         self.present_step(kind, format!("{name}: {}", effect.text))
+    }
+
+    /// The faults that the steps of an explanation describe.
+    pub(super) fn faults_in(&self, explanation: &CausalExplanation) -> Vec<&ClusterEvent> {
+        let steps = explanation.steps.iter().filter(|step| !step.expected && is_fault(step.kind));
+        steps.filter_map(|step| self.fault_of_step(step)).collect()
     }
 
     /// The event that a step describes. A step of a diagnosis has the time of its measurement.

@@ -1,19 +1,24 @@
-//! Explains the newest loss of acknowledged records: the election that caused it, why the new
-//! leader lacked the records, and whether a replica still has them.
+//! Explains a loss of acknowledged records: the election that caused it, why the new leader lacked
+//! the records, where they were, and whether a replica still has them.
+//!
+//! Invariant: a loss is among the effects of its fault, however old it is.
 
 use super::super::event_ring::ClusterEvent;
-use super::super::losses::Loss;
+use super::super::losses::{Loss, LostRange, PartitionLoss};
 use super::super::partition::ObservedPartition;
 use super::super::partitions::handovers::{HandoverCause, HandoverElection};
-use super::{Explainer, observed_step};
-use kafkarium_base::format::format_counted_noun;
+use super::{Explainer, STEPS_MAX, observed_step};
+use kafkarium_base::format::{format_counted_noun, format_thousands};
 use kafkarium_command::quote_word;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::accounts::{LostOffsets, format_losses};
 use kafkarium_view::assessment::format_nodes;
 use kafkarium_view::{
-    CausalExplanation, CausalExplanationStep, LostRecords, Measured, TimelineEventKind as Kind,
-    epoch_at,
+    CausalExplanation, CausalExplanationStep, ExplanationSubject, LostRecords, Measured,
+    TimelineEventKind as Kind, epoch_at,
 };
+use std::iter::successors;
 
 /// Faults within this time count as one, such as those of one command. In milliseconds.
 const SAME_MOMENT_MS: u64 = 300;
@@ -41,20 +46,13 @@ impl Explainer<'_> {
         };
         let mut explanation = self.build_explanation(question, event, None);
 
-        let partition = self.partitions.by_name(&lost.name.topic, lost.name.partition);
-        if let (Some(loss), Some(election), Some(partition)) = (loss, election, partition) {
-            for step in self.follower_steps(loss, election, partition) {
-                if !explanation.steps.contains(&step) {
-                    let index = explanation.steps.partition_point(|one| one.at_ms <= step.at_ms);
-                    explanation.steps.insert(index, step);
-                }
-            }
-        }
+        insert_by_time(&mut explanation, self.newest_follower_steps());
+        let faults = Vec::from_iter(self.faults_in(&explanation).iter().map(|fault| fault.event));
+        insert_by_time(&mut explanation, self.outage_steps(&faults));
 
-        let mut texts = vec![format!("The rule that allows it: {}.", lost.rule)];
-        if !self.is_attached {
-            texts.extend(loss.map(|loss| self.describe_remains(loss)));
-        }
+        let mut texts = Vec::from_iter(describe_offsets(&lost.partitions));
+        texts.push(describe_rule(lost));
+        texts.extend(loss.and_then(|loss| self.describe_remains(loss.ranges.iter())));
         if lost.earlier > 0 {
             let earlier = format_counted_noun(lost.earlier, "record");
             texts.push(format!("Earlier elections have lost {earlier}."));
@@ -62,6 +60,70 @@ impl Explainer<'_> {
         let steps = texts.into_iter().map(|text| self.present_step(Kind::RecordsLost, text));
         explanation.steps.extend(steps);
         explanation
+    }
+
+    /// Adds the records that the faults in an explanation have lost, unless it is about a loss
+    /// already.
+    pub(super) fn add_losses_of_faults(
+        &self,
+        about: &ExplanationSubject,
+        explanation: &mut CausalExplanation,
+    ) {
+        let is_about_loss = explanation.steps.iter().any(|step| step.kind == Kind::RecordsLost);
+        let only = match about {
+            _ if is_about_loss => return,
+            ExplanationSubject::Headline | ExplanationSubject::Broker(_) => None,
+            ExplanationSubject::Partition(name) => Some((&*name.topic, name.partition)),
+            _ => return,
+        };
+        let (Some(loss), Some(lost)) = (self.losses.newest(), self.health.lost_records()) else {
+            return;
+        };
+
+        let faults = self.faults_in(explanation);
+        let is_effect = |one: &&PartitionLoss| {
+            only.is_none_or(|name| name == (one.offsets.topic.as_str(), one.offsets.partition))
+                && self.follows_from(one.election, &faults)
+        };
+        let effects = loss.partitions.iter().chain(&loss.earlier_partitions).filter(is_effect);
+        let offsets = Vec::from_iter(effects.map(|one| one.offsets.clone()));
+        let Some(places) = describe_offsets(&offsets) else { return };
+
+        // The followers and the rule are known for the first partition of the newest loss.
+        let mut texts = vec![places];
+        if loss.partitions.first().is_some_and(|first| is_effect(&first)) {
+            insert_by_time(explanation, self.newest_follower_steps());
+            texts.push(describe_rule(&lost));
+        }
+
+        let is_listed = |range: &&LostRange| {
+            let Some(partition) = self.partitions.get(range.partition) else { return false };
+            offsets.iter().any(|one| {
+                (one.partition, one.topic.as_str())
+                    == (partition.id.partition, &*partition.name.topic)
+                    && (one.first_offset..=one.last_offset).contains(&range.first_offset)
+            })
+        };
+        texts.extend(self.describe_remains(loss.all_ranges().filter(is_listed)));
+        let steps = texts.into_iter().map(|text| self.present_step(Kind::RecordsLost, text));
+        insert_by_time(explanation, steps.collect());
+    }
+
+    /// Whether one of the faults is among the causes of an event.
+    fn follows_from(&self, event: Option<CausalEventId>, faults: &[&ClusterEvent]) -> bool {
+        let entry =
+            |event: Option<CausalEventId>| self.events.entry_or_nearest_cause(event?).ok()?;
+        let mut chain = successors(entry(event), |effect| entry(effect.cause)).take(STEPS_MAX);
+        chain.any(|cause| faults.iter().any(|fault| fault.id == cause.id))
+    }
+
+    /// Why the followers lacked the records of the newest loss, in its first partition.
+    fn newest_follower_steps(&self) -> Vec<CausalExplanationStep> {
+        let steps = self.losses.newest().and_then(|loss| {
+            let partition = self.partitions.get(loss.ranges.first()?.partition)?;
+            Some(self.follower_steps(loss, loss.handover()?.election?, partition))
+        });
+        steps.unwrap_or_default()
     }
 
     /// The faults that kept the records from the followers, and a sentence about them.
@@ -145,9 +207,17 @@ impl Explainer<'_> {
         Vec::from_iter(kinds.into_iter().map(clause)).join(", and ")
     }
 
-    /// Which replica still has lost records, and the command that shows them.
-    fn describe_remains(&self, loss: &Loss) -> String {
-        let holder = loss.ranges.iter().find_map(|range| {
+    /// Which replica still has lost records, and the command that shows them. An attached cluster
+    /// does not report that.
+    fn describe_remains<'r>(
+        &self,
+        mut ranges: impl Iterator<Item = &'r LostRange>,
+    ) -> Option<String> {
+        if self.is_attached {
+            return None;
+        }
+
+        let holder = ranges.find_map(|range| {
             let partition = self.partitions.get(range.partition)?;
             let replica = partition.replica_reports.iter().find(|replica| {
                 let offset = range.first_offset.max(replica.log_start);
@@ -160,13 +230,42 @@ impl Explainer<'_> {
             Some((&partition.name, replica.broker))
         });
 
-        match holder {
+        Some(match holder {
             Some((name, broker)) if self.setup.can.faults => format!(
                 "Broker {broker} still has lost records: xray {} --records shows them.",
                 quote_word(&name.to_string())
             ),
             Some((_, broker)) => format!("Broker {broker} still has lost records."),
             None => "No replica has the lost records any more: they are gone.".to_owned(),
+        })
+    }
+}
+
+/// The count and the offsets of each partition, in a sentence; `None` without any.
+fn describe_offsets(losses: &[LostOffsets]) -> Option<String> {
+    let count: u64 = losses.iter().map(|loss| loss.records).sum();
+    let places = format_losses(losses);
+    match count {
+        0 => None,
+        1 => Some(format!("1 acknowledged record is lost: {places}.")),
+        _ => {
+            let count = format_thousands(count.cast_signed());
+            Some(format!("{count} acknowledged records are lost: {places}."))
+        }
+    }
+}
+
+fn describe_rule(lost: &LostRecords) -> String {
+    format!("The rule that allows it: {}.", lost.rule)
+}
+
+/// Inserts the steps that an explanation lacks, each after the observed ones that are not later.
+fn insert_by_time(explanation: &mut CausalExplanation, steps: Vec<CausalExplanationStep>) {
+    for step in steps {
+        if !explanation.steps.contains(&step) {
+            let is_earlier = |one: &CausalExplanationStep| !one.expected && one.at_ms <= step.at_ms;
+            let index = explanation.steps.iter().rposition(is_earlier).map_or(0, |last| last + 1);
+            explanation.steps.insert(index, step);
         }
     }
 }

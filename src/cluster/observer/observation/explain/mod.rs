@@ -157,6 +157,7 @@ impl<'a> Explainer<'a> {
     pub(super) fn explain(&self, about: &ExplanationSubject) -> Option<CausalExplanation> {
         let mut explanation = self.explain_subject(about)?;
         explanation.steps.extend(self.rack_steps(about));
+        self.add_losses_of_faults(about, &mut explanation);
         explanation.steps.extend(self.finding_steps(about));
         explanation.steps.extend(self.finding_duration_step(about));
         explanation.steps.extend(self.kafka_difference_step(about));
