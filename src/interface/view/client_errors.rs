@@ -149,12 +149,23 @@ const OTHER_ERROR: ClientErrorMeaning = ClientErrorMeaning {
 
 const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
     (
-        &[ErrorCode::NotEnoughReplicas, ErrorCode::NotEnoughReplicasAfterAppend],
+        &[ErrorCode::NotEnoughReplicas],
         ClientErrorMeaning {
             cause: DiagnosisCause::RequestsFail,
             severity: ClientErrorSeverity::Retriable,
             reason: "The leader reports fewer in-sync replicas than min.insync.replicas.",
             advice: "Producers retry until delivery.timeout.ms.",
+        },
+    ),
+    (
+        &[ErrorCode::NotEnoughReplicasAfterAppend],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::RequestsFail,
+            severity: ClientErrorSeverity::Retriable,
+            reason: "The ISR fell below min.insync.replicas after the leader had written the \
+                     records.",
+            advice: "The records are in its log: only an idempotent producer retries without \
+                     duplicates.",
         },
     ),
     (
@@ -167,16 +178,30 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[
-            ErrorCode::LeaderNotAvailable,
-            ErrorCode::UnknownLeaderEpoch,
-            ErrorCode::OffsetNotAvailable,
-        ],
+        &[ErrorCode::LeaderNotAvailable],
         ClientErrorMeaning {
             cause: DiagnosisCause::RequestsFail,
             severity: ClientErrorSeverity::UsualAtStart,
             reason: "The partition has no leader that is ready.",
             advice: "The client retries until an election ends.",
+        },
+    ),
+    (
+        &[ErrorCode::UnknownLeaderEpoch],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::RequestsFail,
+            severity: ClientErrorSeverity::UsualAtStart,
+            reason: "The client knows a newer leader epoch than the broker.",
+            advice: "The client retries until the broker has the new metadata.",
+        },
+    ),
+    (
+        &[ErrorCode::OffsetNotAvailable],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::RequestsFail,
+            severity: ClientErrorSeverity::UsualAtStart,
+            reason: "The new leader's high watermark has not reached the start of its epoch.",
+            advice: "The client retries until the followers have fetched from that leader.",
         },
     ),
     (
@@ -199,20 +224,34 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[
-            ErrorCode::CoordinatorNotAvailable,
-            ErrorCode::CoordinatorLoadInProgress,
-            ErrorCode::NotCoordinator,
-        ],
+        &[ErrorCode::CoordinatorNotAvailable],
         ClientErrorMeaning {
             cause: DiagnosisCause::RequestsFail,
             severity: ClientErrorSeverity::UsualAtStart,
-            reason: "The coordinator is down, has moved, or loads its state.",
+            reason: "The coordinator is down, or cannot write its state.",
             advice: "The client looks for the coordinator again. It cannot commit until then.",
         },
     ),
     (
-        &[ErrorCode::OutOfOrderSequenceNumber, ErrorCode::UnknownProducerId],
+        &[ErrorCode::CoordinatorLoadInProgress],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::RequestsFail,
+            severity: ClientErrorSeverity::UsualAtStart,
+            reason: "The coordinator is still loading its state.",
+            advice: "The client retries with the same broker. It cannot commit until then.",
+        },
+    ),
+    (
+        &[ErrorCode::NotCoordinator],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::RequestsFail,
+            severity: ClientErrorSeverity::UsualAtStart,
+            reason: "The coordinator has moved to another broker.",
+            advice: "The client looks for the coordinator again. It cannot commit until then.",
+        },
+    ),
+    (
+        &[ErrorCode::OutOfOrderSequenceNumber],
         ClientErrorMeaning {
             cause: DiagnosisCause::RequestsFail,
             severity: ClientErrorSeverity::Retriable,
@@ -221,7 +260,17 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId],
+        &[ErrorCode::UnknownProducerId],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::RequestsFail,
+            severity: ClientErrorSeverity::Retriable,
+            reason: "The leader has no state of this producer: it has expired, or its records \
+                     are deleted.",
+            advice: "An idempotent producer starts a new epoch. Check producer.id.expiration.ms.",
+        },
+    ),
+    (
+        &[ErrorCode::UnknownTopicOrPartition],
         ClientErrorMeaning {
             cause: DiagnosisCause::UnknownTopic,
             severity: ClientErrorSeverity::UsualAtStart,
@@ -230,21 +279,60 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[ErrorCode::MessageTooLarge, ErrorCode::RecordListTooLarge],
+        &[ErrorCode::UnknownTopicId],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::UnknownTopic,
+            severity: ClientErrorSeverity::UsualAtStart,
+            reason: "The broker knows no topic with that id: it was deleted, or is new to the \
+                     broker.",
+            advice: "The client refreshes its metadata. A topic that is created again has \
+                     another id.",
+        },
+    ),
+    (
+        &[ErrorCode::MessageTooLarge],
         ClientErrorMeaning {
             cause: DiagnosisCause::RecordTooLarge,
             severity: ClientErrorSeverity::Final,
-            reason: "The batch is larger than max.message.bytes or segment.bytes.",
+            reason: "The batch is larger than max.message.bytes.",
             advice: "Send smaller records, or raise the topic's limit.",
         },
     ),
     (
-        &[ErrorCode::InvalidRecord, ErrorCode::CorruptMessage, ErrorCode::InvalidTimestamp],
+        &[ErrorCode::RecordListTooLarge],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::RecordTooLarge,
+            severity: ClientErrorSeverity::Final,
+            reason: "The batch is larger than segment.bytes.",
+            advice: "Send smaller batches, or raise the topic's segment.bytes.",
+        },
+    ),
+    (
+        &[ErrorCode::InvalidRecord],
         ClientErrorMeaning {
             cause: DiagnosisCause::InvalidRecord,
             severity: ClientErrorSeverity::Final,
-            reason: "The leader refuses a record's key, timestamp or checksum.",
+            reason: "The leader refuses a record without a key, or a malformed batch.",
             advice: "A compacted topic needs a key in each record.",
+        },
+    ),
+    (
+        &[ErrorCode::CorruptMessage],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::InvalidRecord,
+            severity: ClientErrorSeverity::Final,
+            reason: "The checksum or the size of a batch is wrong.",
+            advice: "Check the client library, and any proxy between it and the broker.",
+        },
+    ),
+    (
+        &[ErrorCode::InvalidTimestamp],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::InvalidRecord,
+            severity: ClientErrorSeverity::Final,
+            reason: "A record's timestamp is too far from the leader's clock.",
+            advice: "Check the clocks of producer and broker, and the limits \
+                     message.timestamp.after.max.ms and message.timestamp.before.max.ms.",
         },
     ),
     (
@@ -271,21 +359,25 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[ErrorCode::SaslAuthenticationFailed, ErrorCode::UnsupportedSaslMechanism],
+        &[ErrorCode::SaslAuthenticationFailed],
         ClientErrorMeaning {
             cause: DiagnosisCause::LoginFailed,
             severity: ClientErrorSeverity::Final,
-            reason: "The broker refuses its credentials or its SASL mechanism.",
+            reason: "The broker refuses its credentials.",
             advice: "Check the client's user, password and sasl.mechanism.",
         },
     ),
     (
-        &[
-            ErrorCode::UnknownMemberId,
-            ErrorCode::IllegalGeneration,
-            ErrorCode::FencedMemberEpoch,
-            ErrorCode::StaleMemberEpoch,
-        ],
+        &[ErrorCode::UnsupportedSaslMechanism],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::LoginFailed,
+            severity: ClientErrorSeverity::Final,
+            reason: "The broker does not offer its SASL mechanism.",
+            advice: "Set the client's sasl.mechanism to one that the broker has enabled.",
+        },
+    ),
+    (
+        &[ErrorCode::UnknownMemberId, ErrorCode::IllegalGeneration, ErrorCode::FencedMemberEpoch],
         ClientErrorMeaning {
             cause: DiagnosisCause::MemberFenced,
             severity: ClientErrorSeverity::Retriable,
@@ -294,7 +386,16 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[ErrorCode::FencedInstanceId, ErrorCode::UnreleasedInstanceId],
+        &[ErrorCode::StaleMemberEpoch],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::MemberFenced,
+            severity: ClientErrorSeverity::Retriable,
+            reason: "The member's epoch has risen since it sent the request.",
+            advice: "It stays in the group, and retries after its next heartbeat.",
+        },
+    ),
+    (
+        &[ErrorCode::FencedInstanceId],
         ClientErrorMeaning {
             cause: DiagnosisCause::MemberFenced,
             severity: ClientErrorSeverity::Final,
@@ -303,12 +404,50 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
-        &[ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch],
+        &[ErrorCode::UnreleasedInstanceId],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::MemberFenced,
+            severity: ClientErrorSeverity::Final,
+            reason: "A member with the same group.instance.id has not left the group.",
+            advice: "Give each instance its own id. After a crash, the id is free when the old \
+                     member's session ends.",
+        },
+    ),
+    (
+        &[ErrorCode::ProducerFenced],
         ClientErrorMeaning {
             cause: DiagnosisCause::ProducerFenced,
             severity: ClientErrorSeverity::Final,
-            reason: "Its transaction has timed out, or a newer producer has its transactional.id.",
+            reason: "Its transaction has timed out, or a newer producer has its \
+                     transactional.id.",
             advice: "Its open transaction is aborted. Give each instance its own id.",
         },
     ),
+    (
+        &[ErrorCode::InvalidProducerEpoch],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::ProducerFenced,
+            severity: ClientErrorSeverity::Final,
+            reason: "Its epoch is old: its transaction has timed out or was aborted, or a newer \
+                     producer has its transactional.id.",
+            advice: "It has to abort the transaction. Check transaction.timeout.ms, and give \
+                     each instance its own id.",
+        },
+    ),
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_for_a_refused_record_fits_its_code() {
+        let advice = |error: ErrorCode| ClientErrorKind::Response(error.code()).meaning().advice;
+        assert!(advice(ErrorCode::InvalidRecord).contains("key"));
+        assert!(advice(ErrorCode::InvalidTimestamp).contains("message.timestamp.after.max.ms"));
+        assert!(advice(ErrorCode::RecordListTooLarge).contains("segment.bytes"));
+        for error in [ErrorCode::InvalidTimestamp, ErrorCode::CorruptMessage] {
+            assert!(!advice(error).contains("key"), "{error}");
+        }
+    }
+}
