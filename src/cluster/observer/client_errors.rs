@@ -28,6 +28,11 @@ use std::sync::Arc;
 pub const CERTIFICATE_EXPIRED: &str = "it found this broker's certificate expired";
 /// A series ends after this long without an error, in milliseconds. Clients reconnect within 10 s.
 pub(crate) const SERIES_GAP_MS: u64 = 20_000;
+/// A burst ends after this long without an error, in milliseconds. Clients retry within a second,
+/// and some add a fifth to that.
+const BURST_GAP_MS: u64 = 1_300;
+/// How many bursts of a series are kept.
+pub(crate) const BURSTS_MAX: usize = 3;
 /// Beyond this many series, the one that was silent longest is dropped.
 const SERIES_MAX: usize = 64;
 /// How many topics of one response are counted.
@@ -93,19 +98,33 @@ impl ClientErrorLog {
         // The series are ordered by their last error, so this one moves to the end.
         let known =
             series.iter().position(|error| error.key == key).map(|index| series.remove(index));
-        let (count, first_ms) =
-            known.map_or((1, now_ms), |error| (error.count + 1, error.first_ms.min(now_ms)));
+        let mut error = known.unwrap_or(ClientError {
+            key,
+            partition,
+            count: 0,
+            first_ms: now_ms,
+            last_ms: now_ms,
+            later_bursts_ms: Vec::new(),
+            earlier_count: 0,
+            has_recovered: false,
+        });
+
+        if now_ms >= error.last_ms + BURST_GAP_MS {
+            if error.later_bursts_ms.len() == BURSTS_MAX {
+                error.later_bursts_ms.remove(0);
+            }
+            error.later_bursts_ms.push(now_ms);
+            error.earlier_count = error.count;
+        }
+        error.partition = partition;
+        error.count += 1;
+        error.first_ms = error.first_ms.min(now_ms);
+        error.last_ms = now_ms;
+
         if series.len() == SERIES_MAX {
             series.remove(0);
         }
-        series.push(ClientError {
-            key,
-            partition,
-            count,
-            first_ms,
-            last_ms: now_ms,
-            has_recovered: false,
-        });
+        series.push(error);
     }
 
     /// Counts a failed TLS handshake. `reason` is a clause about the client.
@@ -287,6 +306,17 @@ mod tests {
             );
         }
         assert_eq!(log.series[0].location(), "group billing");
+    }
+
+    #[test]
+    fn a_series_keeps_only_its_last_bursts() {
+        let mut log = ClientErrorLog::default();
+        for at_ms in (0..20).flat_map(|burst| [burst * 5_000, burst * 5_000 + 100]) {
+            let error = heartbeat_errors("ann", ErrorCode::UnknownMemberId).remove(0);
+            log.record(error, Instant::from_millis(at_ms));
+        }
+        assert_eq!(log.series[0].later_bursts_ms, [85_000, 90_000, 95_000]);
+        assert_eq!((log.series[0].earlier_count, log.series[0].count), (38, 40));
     }
 
     #[test]

@@ -58,6 +58,13 @@ pub struct ClientError {
     pub count: u64,
     pub first_ms: u64,
     pub last_ms: u64,
+    /// When its last few bursts began, without the first one, the newest last. In a burst, errors
+    /// follow each other as closely as retries do.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub later_bursts_ms: Vec<u64>,
+    /// How many errors came before the last burst.
+    #[serde(default)]
+    pub earlier_count: u64,
     /// The errors have ended, and the client has written or read records since.
     #[serde(skip)]
     pub has_recovered: bool,

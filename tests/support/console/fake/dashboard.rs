@@ -85,7 +85,15 @@ pub(crate) fn client_errors(scenario: Scenario) -> Vec<ClientError> {
     };
     let first_ms = NOW_MS - 2_200;
     let last_ms = NOW_MS - 2_000;
-    let error =
-        ClientError { key, partition: Some(0), count: 3, first_ms, last_ms, has_recovered: false };
+    let error = ClientError {
+        key,
+        partition: Some(0),
+        count: 3,
+        first_ms,
+        last_ms,
+        later_bursts_ms: Vec::new(),
+        earlier_count: 0,
+        has_recovered: false,
+    };
     if scenario == Scenario::Failover { vec![error] } else { Vec::new() }
 }

@@ -7,9 +7,11 @@ use super::super::partition::ObservedPartition;
 use super::Diagnoser;
 use super::certain_diagnosis;
 use super::coordinators::is_of_coordinators;
-use crate::client_errors::SERIES_GAP_MS;
+use crate::client_errors::{BURSTS_MAX, SERIES_GAP_MS};
 use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_command::values::join_ids;
+use kafkarium_engine::group;
+use kafkarium_engine::txn::TransactionCoordinators;
 use kafkarium_view::assessment::format_nodes;
 use kafkarium_view::{
     ClientError, ClientErrorKind, ClientErrorResource, ClientErrorSeverity,
@@ -25,16 +27,48 @@ const REPEATS_MIN: u64 = 3;
 /// How long a retriable error is listed, in milliseconds.
 const RETRIABLE_LISTED_MS: u64 = 10_000;
 
-fn has_repeated(error: &ClientError) -> bool {
-    error.count >= REPEATS_MIN && error.last_ms >= error.first_ms + REPEAT_MS
-}
-
 impl Diagnoser<'_> {
+    /// Whether an error has kept repeating: in its last burst, or in several bursts with no
+    /// election between them. An election causes one burst, and a client that retries slowly many.
+    fn has_repeated(&self, error: &ClientError) -> bool {
+        let starts_ms = || error.later_bursts_ms.iter().rev().copied().chain([error.first_ms]);
+        let is_long = |start_ms| {
+            error.count >= error.earlier_count + REPEATS_MIN
+                && error.last_ms >= start_ms + REPEAT_MS
+        };
+        let follows_last_election = |start_ms| {
+            self.partition_behind(error).is_none_or(|one| one.leader_since_ms <= start_ms)
+        };
+
+        starts_ms().next().is_some_and(is_long)
+            || starts_ms().nth(BURSTS_MAX - 1).is_some_and(follows_last_election)
+    }
+
+    /// Whether an error has kept repeating, and still does.
+    pub(super) fn is_repeating(&self, error: &ClientError) -> bool {
+        self.has_repeated(error) && self.time.at_ms < error.last_ms + REPEAT_MS
+    }
+
+    /// The partition whose leader the failed request was for.
+    fn partition_behind(&self, error: &ClientError) -> Option<&ObservedPartition> {
+        let id = match &error.key.resource {
+            ClientErrorResource::Topic(topic) => {
+                return self.partitions.by_name(topic, error.partition?);
+            }
+            ClientErrorResource::Group(name) => group::partition_of(self.image, name),
+            ClientErrorResource::Transaction(id) => {
+                TransactionCoordinators::partition_of(self.image, id)
+            }
+            ClientErrorResource::Broker(_) | ClientErrorResource::Request(_) => None,
+        };
+        self.partitions.get(id?)
+    }
+
     /// The recent errors of clients: first those that are a problem, then by client.
     pub(in crate::observation) fn recent_client_errors(&self) -> Vec<ClientError> {
         let is_listed = |error: &&ClientError| match error.key.kind.meaning().severity {
             ClientErrorSeverity::Final => self.time.at_ms < error.last_ms + SERIES_GAP_MS,
-            ClientErrorSeverity::UsualAtStart if !has_repeated(error) => false,
+            ClientErrorSeverity::UsualAtStart if !self.has_repeated(error) => false,
             _ => self.time.at_ms < error.last_ms + RETRIABLE_LISTED_MS,
         };
 
@@ -62,7 +96,7 @@ impl Diagnoser<'_> {
             ClientErrorSeverity::Final => {
                 meaning.cause != DiagnosisCause::AccessDenied || !error.has_recovered
             }
-            _ => has_repeated(error) && self.time.at_ms < error.last_ms + REPEAT_MS,
+            _ => self.is_repeating(error),
         }
     }
 
