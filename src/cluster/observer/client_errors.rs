@@ -53,9 +53,22 @@ pub(crate) struct SlowClientLink {
     pub(crate) transit_ms: u64,
     pub(crate) since_ms: u64,
     pub(crate) until_ms: u64,
+    /// The direction of the slow frames, if the other one has had none lately.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) only: Option<FrameDirection>,
     /// The frame went to the broker.
     #[serde(skip)]
     is_request: bool,
+    /// Until when the other direction counts as slow.
+    #[serde(skip)]
+    opposite_until_ms: u64,
+}
+
+/// A direction of the link between a broker and its clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum FrameDirection {
+    ToBroker,
+    ToClients,
 }
 
 /// The recent errors of a cluster's clients. Copies share them.
@@ -173,10 +186,27 @@ impl ClientErrorLog {
 
         if arrives_ms >= sent_ms + SLOW_MS {
             self.slow_links.retain(|_, link| sent_ms < link.until_ms);
-            let since_ms = self.slow_links.get(&broker).map_or(sent_ms, |link| link.since_ms);
+            let known = self.slow_links.get(&broker);
+            let since_ms = known.map_or(sent_ms, |link| link.since_ms);
+            let opposite_until_ms = match known {
+                Some(link) if link.is_request == is_request => link.opposite_until_ms,
+                Some(link) => link.until_ms,
+                None => 0,
+            };
+            let direction =
+                if is_request { FrameDirection::ToBroker } else { FrameDirection::ToClients };
+            let only = (sent_ms >= opposite_until_ms).then_some(direction);
+
             let transit_ms = arrives_ms - sent_ms;
             let until_ms = (sent_ms + SLOW_RETENTION_MS).max(arrives_ms + NEXT_FRAME_MS);
-            let link = SlowClientLink { transit_ms, since_ms, until_ms, is_request };
+            let link = SlowClientLink {
+                transit_ms,
+                since_ms,
+                until_ms,
+                only,
+                is_request,
+                opposite_until_ms,
+            };
             self.slow_links.insert(broker, link);
         } else if let Some(link) = self.slow_links.get_mut(&broker)
             && link.is_request == is_request

@@ -7,7 +7,7 @@ use super::super::partition::ObservedPartition;
 use super::Diagnoser;
 use super::certain_diagnosis;
 use super::coordinators::is_of_coordinators;
-use crate::client_errors::{BURSTS_MAX, SERIES_GAP_MS};
+use crate::client_errors::{BURSTS_MAX, FrameDirection, SERIES_GAP_MS};
 use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::group;
@@ -205,11 +205,17 @@ impl Diagnoser<'_> {
             .iter()
             .filter(|(_, link)| self.time.at_ms < link.until_ms);
         let (_, slowest) = links.clone().max_by_key(|(_, link)| link.transit_ms)?;
+        let is_uniform = links.clone().all(|(_, link)| link.only == slowest.only);
         let brokers: Vec<_> = links.map(|(broker, _)| *broker).collect();
 
         let ids = join_ids(&brokers);
         let took = format_duration(slowest.transit_ms);
-        let summary = format!("Link {ids} ⇄ clients takes {took} for a message.");
+        let link = match slowest.only {
+            Some(FrameDirection::ToBroker) if is_uniform => format!("clients → {ids}"),
+            Some(FrameDirection::ToClients) if is_uniform => format!("{ids} → clients"),
+            _ => format!("{ids} ⇄ clients"),
+        };
+        let summary = format!("Link {link} takes {took} for a message.");
         let suspects =
             brokers.into_iter().map(|broker| FaultSuspect::ClientLink { broker }).collect();
         let symptom = "Clients get their responses late.".to_owned();

@@ -395,6 +395,23 @@ fn describe_slowest(links: &[FaultyLink<'_>]) -> Option<String> {
         .then(|| format!("takes up to {} for a message", format_duration(slowest_ms)))
 }
 
+/// The directions of links that share one end, as the subject of a sentence: `Link 1 → 2,3`.
+fn describe_links_of(end: BrokerId, links: &[FaultyLink<'_>]) -> String {
+    let receivers = BTreeSet::from_iter(links.iter().map(|one| one.to).filter(|id| *id != end));
+    let senders = BTreeSet::from_iter(links.iter().map(|one| one.from).filter(|id| *id != end));
+    let join = |ids: BTreeSet<BrokerId>| (!ids.is_empty()).then(|| join_ids(&Vec::from_iter(ids)));
+
+    let directions = [
+        join(&receivers & &senders).map(|both| format!("{end} ⇄ {both}")),
+        join(&receivers - &senders).map(|to| format!("{end} → {to}")),
+        join(&senders - &receivers).map(|from| format!("{from} → {end}")),
+    ];
+    match Vec::from_iter(directions.into_iter().flatten()).as_slice() {
+        [only] => format!("Link {only}"),
+        several => format!("Each of the links {}", several.join(" and ")),
+    }
+}
+
 /// One diagnosis for directions of links with the same kind of anomaly. There is at least one.
 fn diagnose_links(cause: DiagnosisCause, links: &[FaultyLink<'_>]) -> ClusterProblemDiagnosis {
     let pairs: BTreeSet<[BrokerId; 2]> =
@@ -405,11 +422,7 @@ fn diagnose_links(cause: DiagnosisCause, links: &[FaultyLink<'_>]) -> ClusterPro
     let subject = match shared_end {
         _ if links.len() == 1 => format!("Link {from} → {to}"),
         _ if pairs.len() == 1 => format!("Link {} ⇄ {}", from.min(to), from.max(to)),
-        Some(end) => {
-            let others: Vec<BrokerId> =
-                pairs.iter().flatten().copied().filter(|other| *other != end).collect();
-            format!("Link {end} ⇄ {}", join_ids(&others))
-        }
+        Some(end) => describe_links_of(end, links),
         None => format!("Each of {} links", pairs.len()),
     };
     let summary = format!(
