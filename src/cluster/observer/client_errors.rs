@@ -12,6 +12,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::response_errors::{
     connection_error, for_each_failed_topic, group_error, transaction_error,
@@ -290,7 +291,7 @@ pub(crate) fn response_errors(
         "" => ClientErrorResource::Broker(broker),
         name => resource(to_name(name)),
     };
-    if let Some(code) = group_error(response) {
+    if let Some(code) = group_error(response).or_else(|| unstable_offset_error(response)) {
         errors.push(error(code, named(&client.group, ClientErrorResource::Group), None));
     } else if let Some(code) = transaction_error(response) {
         errors.push(error(
@@ -304,11 +305,24 @@ pub(crate) fn response_errors(
     errors
 }
 
+/// UNSTABLE_OFFSET_COMMIT, if an open transaction keeps a consumer from getting one of its offsets
+/// (KIP-447).
+fn unstable_offset_error(response: &Response) -> Option<i16> {
+    let Response::OffsetFetch(body) = response else { return None };
+    let topics = body.groups.iter().flat_map(|group| &group.topics);
+    let codes = topics.flat_map(|topic| &topic.partitions).map(|one| one.error_code);
+
+    // Before version 8, a response is about one group.
+    let of_one_group = body.topics.iter().flat_map(|topic| &topic.partitions);
+    codes
+        .chain(of_one_group.map(|one| one.error_code))
+        .find(|code| *code == ErrorCode::UnstableOffsetCommit.code())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use kafka_protocol::messages::HeartbeatResponse;
-    use kafkarium_protocol::error::ErrorCode;
 
     fn heartbeat_errors(client: &str, error: ErrorCode) -> Vec<ResponseError> {
         let client = ConnectionIdentity {

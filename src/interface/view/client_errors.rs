@@ -258,6 +258,16 @@ const MEANINGS: &[(&[ErrorCode], ClientErrorMeaning)] = &[
         },
     ),
     (
+        &[ErrorCode::UnstableOffsetCommit],
+        ClientErrorMeaning {
+            cause: DiagnosisCause::OpenTransaction,
+            severity: ClientErrorSeverity::UsualAtStart,
+            reason: "An open transaction has committed offsets of the group.",
+            advice: "The consumer waits until that transaction ends: `transaction list` shows \
+                     the open ones.",
+        },
+    ),
+    (
         &[ErrorCode::OutOfOrderSequenceNumber],
         ClientErrorMeaning {
             cause: DiagnosisCause::RequestsFail,

@@ -117,7 +117,8 @@ impl<'a> HealthReader<'a> {
             .take(REPORTED_GROUPS_MAX)
             .collect();
         let lagging = self.diagnoser.all_lagging_groups(REPORTED_GROUPS_MAX);
-        let health = HealthSummary { awaiting_commit, ..self.health_summary(lagging) };
+        let mut health = HealthSummary { awaiting_commit, ..self.health_summary(lagging) };
+        health.awaiting_commit.retain(|(name, _)| health.stuck.iter().all(|one| one.name != *name));
 
         let findings = self.assess(health.clone());
         self.diagnoser.report(health, findings)

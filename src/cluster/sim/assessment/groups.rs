@@ -467,10 +467,15 @@ impl Judge<'_> {
         match (suspect, cause) {
             (FaultSuspect::Quota { .. }, _) => lately.any(Truth::has_quotas),
             (FaultSuspect::Transaction { .. }, _)
-            | (FaultSuspect::Partition { .. }, DiagnosisCause::OpenTransaction) => {
+            | (
+                FaultSuspect::Partition { .. } | FaultSuspect::Group { .. },
+                DiagnosisCause::OpenTransaction,
+            ) => {
                 was(lately, &|truth, group| {
-                    let mut leaders =
-                        group.positions.keys().flat_map(|id| truth.acting_leaders(*id));
+                    // A transaction can also hold the offsets of the group.
+                    let offsets = truth.partition_id(&group.offsets_partition);
+                    let partitions = group.positions.keys().copied().chain(offsets);
+                    let mut leaders = partitions.flat_map(|id| truth.acting_leaders(id));
                     leaders.any(|leader| leader.last_stable_offset < leader.high_watermark)
                 })
             }

@@ -308,20 +308,21 @@ impl CoordinatorSnapshots {
         (rows.collect(), total)
     }
 
-    /// The transaction that has been open in a partition for longest, and for how long, in
+    /// The transactions that are open in a partition, the oldest first, each with its age in
     /// milliseconds.
-    pub(crate) fn oldest_transaction_in(
+    pub(crate) fn transactions_in(
         &self,
         liveness: &LivenessByBroker,
         name: &PartitionName,
         wall_ms: i64,
-    ) -> Option<(Arc<str>, u64)> {
+    ) -> Vec<(Arc<str>, u64)> {
         let partition = (Arc::clone(&name.topic), name.partition);
         let open = self.transactions(liveness).filter(|one| one.open_in.contains(&partition));
-        let oldest = open.min_by_key(|one| one.started_at_ms)?;
+        let ages = open.filter_map(|one| Some((Arc::clone(&one.id), one.open_ms(wall_ms)?)));
 
-        let open_for_ms = oldest.open_ms(wall_ms)?;
-        Some((Arc::clone(&oldest.id), open_for_ms))
+        let mut ages = Vec::from_iter(ages);
+        ages.sort_by_key(|(_, open_ms)| std::cmp::Reverse(*open_ms));
+        ages
     }
 }
 

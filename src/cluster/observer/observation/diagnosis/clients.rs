@@ -119,6 +119,8 @@ impl Diagnoser<'_> {
             let diagnosis = self.diagnose_client_error(error);
             // Errors with the same cause share a diagnosis.
             match found.iter_mut().find(|known| known.cause == diagnosis.cause) {
+                // It is the cause of a group's lag, and no problem of its own.
+                _ if diagnosis.cause == DiagnosisCause::OpenTransaction => {}
                 Some(known) => known.details.push(diagnosis.symptom),
                 None if is_explained && diagnosis.cause == DiagnosisCause::RequestsFail => {}
                 None => found.push(diagnosis),

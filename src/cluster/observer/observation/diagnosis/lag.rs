@@ -11,11 +11,15 @@ use super::super::groups::{
 use super::Diagnoser;
 use super::certain_diagnosis;
 use kafkarium_base::format::{format_duration, format_thousands, inflect};
+use kafkarium_command::quote_word;
+use kafkarium_engine::group;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail,
-    GroupLagDiagnosis, GroupLagTrend, GroupMember, GroupPartitionView, GroupState, GroupSummaries,
-    GroupSummaryOrder, GroupsScreenData, Measured, PartitionName, Rate, StuckGroup, StuckReason,
+    BrokerState, ClientError, ClientErrorKind, ClientErrorResource, ClusterProblemDiagnosis,
+    DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupLagTrend, GroupMember,
+    GroupPartitionView, GroupState, GroupSummaries, GroupSummaryOrder, GroupsScreenData,
+    LONG_TRANSACTION_MS, Measured, PartitionName, Rate, StuckGroup, StuckReason,
     shorten_member_ids,
 };
 use std::collections::BTreeSet;
@@ -28,7 +32,7 @@ const CANDIDATES_MAX: usize = 8;
 
 /// A hot partition gets this many times the records of the average other one.
 const HOT_FACTOR: u64 = 3;
-/// A sentence names at most this many members.
+/// A sentence names at most this many members, or transactions.
 const NAMED_MEMBERS_MAX: usize = 3;
 
 /// The cause of a lag.
@@ -131,6 +135,10 @@ fn format_number(value: u64) -> String {
     format_thousands(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
+fn is_unstable_offset(error: &ClientError) -> bool {
+    error.key.kind == ClientErrorKind::Response(ErrorCode::UnstableOffsetCommit.code())
+}
+
 /// `1,204 records`.
 fn format_records(count: u64) -> String {
     format!("{} {}", format_number(count), inflect("record", count == 1))
@@ -171,7 +179,8 @@ impl Diagnoser<'_> {
     ) -> Vec<StuckGroup> {
         let lookups = self.clients.group_lookups();
         let is_lagging = |stuck: &StuckGroup| lagging.iter().any(|one| one.group == stuck.name);
-        let stuck = self.groups.stuck_groups(&lookups).filter(|stuck| !is_lagging(stuck));
+        let stuck = self.groups.stuck_groups(&lookups).chain(self.groups_blocked_from_start());
+        let stuck = stuck.filter(|stuck| !is_lagging(stuck));
 
         let mut stuck = Vec::from_iter(stuck.take(limit));
         stuck.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
@@ -181,12 +190,51 @@ impl Diagnoser<'_> {
         stuck
     }
 
+    /// The groups that have waited long for stable offsets, before their commit interval is known.
+    /// Their commits alone would give a verdict only much later.
+    pub(in crate::observation) fn groups_blocked_from_start(&self) -> Vec<StuckGroup> {
+        let to_stuck_group = |(name, behind): (Arc<str>, u64)| {
+            let stalled_ms = self.unstable_offsets_ms(&name)? / 1_000 * 1_000;
+            if stalled_ms < LONG_TRANSACTION_MS {
+                return None;
+            }
+
+            let detail = self.groups.detail(&name, &self.clients.group_lookups())?;
+            let assigned =
+                Vec::from_iter(detail.partitions.iter().filter(|one| one.owner.is_some()));
+            let partition = assigned.first()?.name.clone();
+            let partitions = assigned.len();
+            let reason = StuckReason::NoCommit;
+            Some(StuckGroup {
+                name,
+                partition,
+                partitions,
+                stalled_ms,
+                behind,
+                reason,
+                diagnosis: None,
+            })
+        };
+
+        // Most clusters have no such error, and need no pass over their groups.
+        if !self.client_errors.series.iter().any(is_unstable_offset) {
+            return Vec::new();
+        }
+        self.groups.without_commit_interval().filter_map(to_stuck_group).collect()
+    }
+
     /// Why a group commits nothing; `None` if its symptom says all that is known.
     pub(in crate::observation) fn diagnose_stuck_group(
         &self,
         stuck: &StuckGroup,
     ) -> Option<ClusterProblemDiagnosis> {
-        if stuck.reason != StuckReason::NoCommit {
+        let needs_cause = match stuck.reason {
+            StuckReason::NoCommit => true,
+            // The first transaction of a group can be the one that stays open.
+            StuckReason::NeverCommitted => self.unstable_offsets_ms(&stuck.name).is_some(),
+            _ => false,
+        };
+        if !needs_cause {
             return None;
         }
         let group = self.lagging_group(&stuck.name, |_, partition| partition.stalled_ms > 0)?;
@@ -396,10 +444,12 @@ impl Diagnoser<'_> {
         let known = self
             .client_link_cause(group)
             .or_else(|| self.refused_commit_cause(group))
+            .or_else(|| self.pending_offsets_cause(group))
             .or_else(|| self.rebalance_cause(group))
             .or_else(|| no_member_cause(group))
             .or_else(|| self.quota_cause(group))
-            .or_else(|| self.open_transaction_cause(group));
+            .or_else(|| self.open_transaction_cause(group))
+            .or_else(|| self.suspected_pending_offsets_cause(group));
         let is_inferred = known.is_none();
         let found = known.unwrap_or_else(infer);
         let cause = found.cause;
@@ -410,7 +460,9 @@ impl Diagnoser<'_> {
             _ if is_inferred => self.unexcluded_lag_suspects(group, cause),
             _ => Vec::new(),
         };
-        diagnosis.is_certain = alternatives.is_empty();
+        let has_several_transactions =
+            cause == DiagnosisCause::OpenTransaction && diagnosis.suspects.len() > 1;
+        diagnosis.is_certain = alternatives.is_empty() && !has_several_transactions;
         diagnosis.suspects.extend(alternatives);
 
         diagnosis.details.extend(self.follower_read(group));
@@ -418,6 +470,9 @@ impl Diagnoser<'_> {
             diagnosis.details.extend(other_slow_members(group));
         }
         diagnosis.details.extend(advice(group, cause));
+        if cause == DiagnosisCause::OpenTransaction {
+            diagnosis.details.push(describe_abort(&diagnosis.suspects));
+        }
         if cause == DiagnosisCause::StuckConsumer
             && group.behind_count == group.partitions.len()
             && self.fetches_newest_records(&group.detail.name)
@@ -622,6 +677,66 @@ impl Diagnoser<'_> {
         })
     }
 
+    /// For how long the coordinator has refused a group its offsets, in milliseconds, because a
+    /// transaction has committed some and has not ended (KIP-447). `None` if it does not any more.
+    fn unstable_offsets_ms(&self, name: &str) -> Option<u64> {
+        let errors = self.client_errors.series.iter().filter(|error| {
+            is_unstable_offset(error)
+                && matches!(&error.key.resource, ClientErrorResource::Group(of) if **of == *name)
+                && self.is_repeating(error)
+        });
+        errors.map(|error| self.time.at_ms.saturating_sub(error.first_ms)).max()
+    }
+
+    /// A transaction whose pending offsets keep the group's consumers from starting.
+    fn pending_offsets_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
+        self.unstable_offsets_ms(&group.detail.name)?;
+
+        // The transaction's coordinator may be down, or may have lost it.
+        let effect = "holds offsets of the group";
+        self.transactions_with_offsets(group, effect).or_else(|| {
+            let summary = format!("An open transaction {effect}.");
+            Some(LagCause::new(DiagnosisCause::OpenTransaction, group.group_suspect(), summary))
+        })
+    }
+
+    /// The same in an attached cluster, which does not report the errors of its clients.
+    fn suspected_pending_offsets_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
+        let is_advancing = group.partitions_falling_behind().iter().any(|one| one.is_advancing);
+        if !self.is_attached || is_advancing || group.detail.is_share_group() {
+            return None;
+        }
+        self.transactions_with_offsets(group, "may hold offsets of the group")
+    }
+
+    /// The transactions that have been open for long, and can have committed offsets of the group.
+    /// The summary is about the oldest, and ends with its `effect`.
+    fn transactions_with_offsets(&self, group: &LaggingGroup, effect: &str) -> Option<LagCause> {
+        let name = &group.detail.name;
+        let partition = self.partitions.get(group::partition_of(self.image, name)?)?;
+        let mut open =
+            self.coordinated.transactions_in(self.liveness, &partition.name, self.time.wall_ms);
+
+        // Other groups share that partition. The groups of a producer are known for a while.
+        open.retain(|(id, open_ms)| {
+            let producers = self.traffic.clients().filter(|(key, _)| key.transactional_id == *id);
+            let groups = BTreeSet::from_iter(producers.flat_map(|(_, client)| &client.groups));
+            *open_ms >= COMMIT_DELAY_MS && (groups.is_empty() || groups.contains(name))
+        });
+
+        let (oldest, open_ms) = open.first()?;
+        let time = format_duration(open_ms / 1_000 * 1_000);
+        let summary = format!("Transaction {oldest} has been open for {time} and {effect}.");
+
+        let named = open.into_iter().take(NAMED_MEMBERS_MAX);
+        let suspects = named.map(|(id, _)| FaultSuspect::Transaction { transactional_id: id });
+        Some(LagCause {
+            cause: DiagnosisCause::OpenTransaction,
+            suspects: suspects.collect(),
+            summary,
+        })
+    }
+
     /// The transaction that begins at a group's position: its id if that is known, and its age in
     /// milliseconds. An attached cluster does not report whose transaction begins at an offset:
     /// there the group's oldest record must not be younger than the transaction.
@@ -632,8 +747,11 @@ impl Diagnoser<'_> {
     ) -> Option<(Option<Arc<str>>, Measured)> {
         let name = &trend.name;
         if self.is_attached
-            && let Some((id, open_ms)) =
-                self.coordinated.oldest_transaction_in(self.liveness, name, self.time.wall_ms)
+            && let Some((id, open_ms)) = self
+                .coordinated
+                .transactions_in(self.liveness, name, self.time.wall_ms)
+                .into_iter()
+                .next()
         {
             let age_ms = group.partition(name).and_then(|partition| partition.age_ms.current());
             let fits = age_ms.is_none_or(|age_ms| age_ms + COMMIT_DELAY_MS >= open_ms);
@@ -804,6 +922,19 @@ fn other_slow_members(group: &LaggingGroup) -> Option<String> {
     }
 }
 
+/// The command that ends the transaction which is the first of the suspects.
+fn describe_abort(suspects: &[FaultSuspect]) -> String {
+    let argument = match suspects.first() {
+        Some(FaultSuspect::Transaction { transactional_id }) => {
+            format!(" {}", quote_word(transactional_id))
+        }
+        _ => String::new(),
+    };
+    format!(
+        "Consumers with read_committed wait until it ends: `transaction abort{argument}` ends it."
+    )
+}
+
 /// What helps, or a further observation.
 fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
     let members = group.detail.members.len();
@@ -818,9 +949,6 @@ fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
                 shorten_member_ids(&group.detail.rebalances.first()?.cause)
             )
         }
-        DiagnosisCause::OpenTransaction => "Consumers with read_committed wait until it ends: \
-                                            `transaction abort` ends it."
-            .to_owned(),
         DiagnosisCause::RecordsDeleted => {
             "Retention does that, and so does a DeleteRecords request. \
                                            The group continues as auto.offset.reset defines."

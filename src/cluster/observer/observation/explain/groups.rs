@@ -35,10 +35,13 @@ impl Explainer<'_> {
     pub(crate) fn explain_group(&self, name: &str) -> Option<CausalExplanation> {
         let detail = self.groups.detail(name, &self.clients.group_lookups())?;
         let lag_steps = self.lag_steps(name);
+        let blocked = || {
+            self.diagnoser.groups_blocked_from_start().into_iter().find(|one| *one.name == *name)
+        };
 
         let mut explanation = if !lag_steps.is_empty() {
             explanation_of(format!("Why does {name} lag?"), lag_steps)
-        } else if let Some(stuck) = detail.stuck_summary(self.time.at_ms) {
+        } else if let Some(stuck) = detail.stuck_summary(self.time.at_ms).or_else(blocked) {
             self.explain_stuck_group(&detail, &stuck)
         } else {
             return self
@@ -166,8 +169,12 @@ impl Explainer<'_> {
             explanation_of(format!("Why does {name} commit nothing in {partition}?"), Vec::new());
 
         if matches!(stuck.reason, StuckReason::NeverCommitted | StuckReason::StartsOver { .. }) {
-            let sentences = [stuck.symptom()].into_iter().chain(stuck.reasons());
-            let steps = sentences.map(|text| self.present_step(TimelineEventKind::Mark, text));
+            let sentences: Vec<String> = match self.diagnoser.diagnose_stuck_group(stuck) {
+                Some(diagnosis) => diagnosis.sentences().collect(),
+                None => [stuck.symptom()].into_iter().chain(stuck.reasons()).collect(),
+            };
+            let steps =
+                sentences.into_iter().map(|text| self.present_step(TimelineEventKind::Mark, text));
             return explanation_of(format!("Why does the lag of {name} stay?"), steps.collect());
         }
         if stuck.reason == StuckReason::Unassigned {
@@ -195,12 +202,9 @@ impl Explainer<'_> {
                 ),
                 _ => "It has no committed offset there, and records wait.".to_owned(),
             };
-            let since_ms = self.time.at_ms.saturating_sub(*stalled_ms);
-            explanation.steps.push(observed_step(
-                since_ms,
-                TimelineEventKind::HighWatermarkStalled,
-                text,
-            ));
+            // The wait leaves out rebalances and outages, so it has no start that could date this.
+            let kind = TimelineEventKind::HighWatermarkStalled;
+            explanation.steps.push(self.present_step(kind, text));
 
             let member = position.owner.and_then(|index| group.members.get(index));
             let diagnosis = self.diagnoser.diagnose_stuck_group(stuck);
