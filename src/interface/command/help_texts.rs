@@ -7,8 +7,8 @@ use crate::documentation::{ExtendedCommandHelp, define_help};
 pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "stop",
-        "The broker hands its leaders to other replicas and flushes its logs before it stops: no \
-         record is lost, and clients hardly notice.",
+        "The broker hands its leaders to other replicas and flushes its logs before it stops, so \
+         clients hardly notice. Records that it alone had, acknowledged with acks=1, may be lost.",
         &["stop 2", "stop leader of orders-0"],
         &["kill", "start", "restart"],
     ),
@@ -70,7 +70,8 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
          After 30 s without progress it fails, and stops no further broker. On an attached \
          cluster that limit is ten minutes, and `undo` cancels it. Brokers that are down start \
          first. A broker of this program is back within a fraction of a second, so use \
-         `--down-for` to see what clients do while a real one reboots.",
+         `--down-for` to see what clients do while a real one reboots. As with `stop`, records \
+         acknowledged with acks=1 may be lost.",
         &["restart 2", "restart 1 2 3", "restart 1 2 --down-for 1s", "restart killed"],
         &["stop", "start"],
     ),
@@ -453,7 +454,8 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "spread",
         "Each broker gets an equal share of each topic's replicas and leaders, with as little \
          data copied as possible. Replicas of a partition are in different racks as long as there \
-         are enough racks. Use it after you have added a broker.",
+         are enough racks. Use it after you have added a broker. Where the leader changes, records \
+         acknowledged with acks=1 may be lost.",
         &[
             "spread",
             "spread orders payments",
@@ -464,11 +466,12 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "drain",
-        "First in-sync replicas on other brokers become leaders; clients notice one retry. Then \
-         the replicas are copied to the brokers with the fewest. If there are no more brokers \
-         than replicas, the replicas stay as followers. It fails if it has to leave a leader. For a \
-         restart `--leaders` is enough. It puts the broker last in its partitions' replicas, so \
-         afterwards `spread` gives it leaders again, and `elect preferred` does not.",
+        "First in-sync replicas on other brokers become leaders; clients notice one retry, and \
+         records acknowledged with acks=1 may be lost. Then the replicas are copied to the brokers \
+         with the fewest. If there are no more brokers than replicas, the replicas stay as \
+         followers. It fails if it has to leave a leader. For a restart `--leaders` is enough. It \
+         puts the broker last in its partitions' replicas, so afterwards `spread` gives it \
+         leaders again, and `elect preferred` does not.",
         &[
             "drain 2",
             "drain 2 --leaders",
@@ -480,14 +483,16 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "reassign start",
         "New replicas copy the log and join the in-sync replicas; then the old ones are removed. \
-         Until then the partition has more replicas than usual.",
+         Until then the partition has more replicas than usual. If the leader changes, records \
+         acknowledged with acks=1 may be lost.",
         &["reassign start orders-0 --to 2,3,1", "reassign start orders-0 orders-1 --to 4,5,6"],
         &["reassign topic", "reassign list", "reassign cancel"],
     ),
     define_help(
         "reassign topic",
         "The replication factor stays. Each broker gets an equal share of the replicas and \
-         leaders, with as little data copied as possible.",
+         leaders, with as little data copied as possible. Where the leader changes, records \
+         acknowledged with acks=1 may be lost.",
         &["reassign topic orders --to 1,2,3,4", "reassign topic orders payments --to 4,5,6"],
         &["spread", "reassign start", "reassign list"],
     ),
@@ -508,7 +513,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "elect preferred",
         "The first replica of each partition becomes the leader if it is in sync. Clients notice \
-         one retry.",
+         one retry, and records acknowledged with acks=1 may be lost.",
         &["elect preferred", "elect preferred orders-0"],
         &["elect unclean"],
     ),
