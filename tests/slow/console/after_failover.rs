@@ -13,31 +13,31 @@ use kafkarium_view::{
 };
 
 /// A console at 80 × 24 after these commands.
-fn console_after(dedicated_controllers: u8, lines: &str) -> SimulatedConsole {
+pub(super) fn console_after(dedicated_controllers: u8, lines: &str) -> SimulatedConsole {
     let run = SimRun::interactive(1, NodeCounts { brokers: 3, dedicated_controllers });
     let mut console = SimulatedConsole::on(InteractiveSim::new(run, 1), dark(), 80, 24);
     play(&mut console, lines);
     console
 }
 
-fn play(console: &mut SimulatedConsole, lines: &str) {
+pub(super) fn play(console: &mut SimulatedConsole, lines: &str) {
     lines.lines().for_each(|line| console.execute(line.trim()));
     console.refresh();
 }
 
 /// The question and the steps of `w`, one on a line.
-fn why(console: &mut SimulatedConsole) -> String {
+pub(super) fn why(console: &mut SimulatedConsole) -> String {
     why_of(console, ExplanationSubject::Headline)
 }
 
-fn why_of(console: &mut SimulatedConsole, subject: ExplanationSubject) -> String {
+pub(super) fn why_of(console: &mut SimulatedConsole, subject: ExplanationSubject) -> String {
     let request = ViewRequest { explain: Some(subject), ..ViewRequest::default() };
     let explanation = console.stage.view(&request).explanation.clone().expect("an explanation");
     let steps = explanation.steps.into_iter().map(|step| step.text);
     Vec::from_iter([explanation.question].into_iter().chain(steps)).join("\n")
 }
 
-fn reply(console: &mut SimulatedConsole, line: &str) -> String {
+pub(super) fn reply(console: &mut SimulatedConsole, line: &str) -> String {
     format!("{:?}", console.stage.execute(parse_line(line).expect("a command")))
 }
 

@@ -5,6 +5,7 @@ mod accidents;
 mod after_failover;
 mod applications;
 mod calm;
+mod causes;
 mod charts;
 mod clients;
 mod columns;

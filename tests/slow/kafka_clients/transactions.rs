@@ -293,3 +293,55 @@ fn an_administrator_sees_a_transaction_and_aborts_it() {
     let unknown = server.try_ctl("transaction describe nobody").expect_err("nobody");
     assert!(unknown.contains("there is no transactional id nobody"), "{unknown}");
 }
+
+/// Leaves a transaction open that has committed an offset of a group, as a worker that dies does.
+fn abandon_transaction(server: &ServerProcess, id: &str, group: &str) -> BaseProducer {
+    let mut config = client_config(server);
+    config.set("transactional.id", id).set("transaction.timeout.ms", "600000");
+    let producer: BaseProducer = config.create().expect("a producer");
+    eventually("a producer that is ready", || producer.init_transactions(TIMEOUT).ok());
+
+    let mut offsets = TopicPartitionList::new();
+    offsets.add_partition_offset(INPUT_TOPIC, 0, Offset::Offset(20)).expect("an offset");
+    let group = source(server, group).group_metadata().expect("it has a group's name");
+    producer.begin_transaction().expect("a transaction");
+    assert!(retry(|| producer.send_offsets_to_transaction(&offsets, &group, TIMEOUT)).is_ok());
+    producer
+}
+
+#[test]
+fn the_pending_offsets_of_a_dead_worker_are_blamed_and_not_its_successor() {
+    // All groups share one partition, in which the older transaction is of another group.
+    let server =
+        ServerProcess::start(&["--durability=memory", "--set=offsets.topic.num.partitions=1"]);
+    create_topic(&server, INPUT_TOPIC, 1);
+    write_input(&server);
+    server.ctl("produce orders --rate 20/s --name shop");
+    let _older = abandon_transaction(&server, "other-txn", "audit");
+    let _dead = abandon_transaction(&server, "first-txn", "billing");
+
+    // The member of `mail` commits nothing either, but no transaction holds its offsets.
+    let members = ["billing", "mail"].map(|group| {
+        let member = source(&server, group);
+        member.subscribe(&[INPUT_TOPIC]).expect("subscribed");
+        member
+    });
+    let status = eventually("the transaction as the cause", || {
+        for member in &members {
+            member.poll(Duration::from_millis(200));
+        }
+        let status = server.try_ctl("status --why -o json").unwrap_or_else(|text| text);
+        status.contains("transaction abort first-txn").then_some(status)
+    });
+
+    let status: serde_json::Value = serde_json::from_str(&status).expect("JSON");
+    let findings = status["data"]["why"]["findings"].as_array().expect("findings");
+    let diagnosed = findings.iter().map(|finding| &finding["diagnosis"]);
+    let blamed = Vec::from_iter(diagnosed.filter(|one| one["cause"] == "open_transaction"));
+    assert_eq!(blamed.len(), 1, "{status}");
+    assert!(blamed[0]["symptom"].as_str().is_some_and(|text| text.starts_with("billing")));
+    assert_eq!(blamed[0]["is_certain"], true, "{status}");
+
+    server.ctl("transaction abort first-txn");
+    eventually("a record for the successor", || members[0].poll(Duration::from_millis(200))?.ok());
+}
