@@ -157,12 +157,14 @@ impl<'a> Explainer<'a> {
     pub(super) fn explain(&self, about: &ExplanationSubject) -> Option<CausalExplanation> {
         let mut explanation = self.explain_subject(about)?;
         explanation.steps.extend(self.rack_steps(about));
+        // A loss adds the earlier faults of the followers, which would widen the clients' span.
+        let client_effects = self.client_effect_steps(about, &explanation);
         self.add_losses_of_faults(about, &mut explanation);
         explanation.steps.extend(self.finding_steps(about));
         explanation.steps.extend(self.finding_duration_step(about));
         explanation.steps.extend(self.kafka_difference_step(about));
         explanation.steps.extend(self.dedicated_controllers_step());
-        explanation.steps.extend(self.client_effect_steps(about, &explanation));
+        explanation.steps.extend(client_effects);
         explanation.about = about.clone();
         Some(explanation)
     }
