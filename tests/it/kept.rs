@@ -153,6 +153,8 @@ fn a_recording_of_an_attached_cluster_shows_what_was_unknown() {
 
     let billing = &view.groups.as_ref().expect("they were requested").rows[0];
     assert_eq!((billing.members, billing.lag), (Measured::Current(0), Measured::Current(20)));
-    let missing = &view.host.attached.as_ref().expect("it was attached").missing;
+    let attached = view.host.attached.as_ref().expect("it was attached");
+    assert!(attached.last_response_age_ms.is_some(), "or the console waits for a broker");
+    let missing = &attached.missing;
     assert!(missing.iter().any(|one| one.kind == AttachedClusterDataKind::Sizes), "{missing:?}");
 }

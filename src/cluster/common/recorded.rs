@@ -77,7 +77,11 @@ impl ConsoleBackend for PlaybackBackend {
 
         // An earlier view has the name and the capabilities of the recorded host, which do not
         // apply to a playback. What that host has lacked at the time does.
-        let attached = view.host.attached.take();
+        let mut attached = view.host.attached.take();
+        if let Some(attached) = &mut attached {
+            // Its brokers are known only from a response.
+            attached.last_response_age_ms = (!view.brokers.is_empty()).then_some(0);
+        }
         view.host = ClusterHostView { attached, ..self.present.cluster_info() };
         Arc::new(view)
     }
