@@ -151,7 +151,7 @@ pub(crate) struct PartitionTotalsContribution {
     pub(crate) below_min_isr: Option<u64>,
     /// The times of the followers that still lack records.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) lag_times: LagTimes,
+    pub(crate) lag_times: LagTimes,
 }
 
 /// The observed state of one partition: the controller's decision and the latest report of each
