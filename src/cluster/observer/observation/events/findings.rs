@@ -26,6 +26,9 @@ const GAP_MS: u64 = 3_000;
 const ABSENCE_MS: u64 = 2_000;
 /// A finding that returns within this time comes and goes, in milliseconds.
 const REPEAT_WINDOW_MS: u64 = 120_000;
+/// The errors that an outage has given to clients are listed for this long after it, in
+/// milliseconds.
+const OUTAGE_ERRORS_MS: u64 = 15_000;
 /// The most findings that last and have an event.
 const ONGOING_MAX: usize = 64;
 
@@ -159,6 +162,12 @@ impl Observer {
             // An attached cluster has no events for outages.
             (_, Some(Cause::NotEnoughReplicas)) => !self.host.is_attached(),
             (_, Some(Cause::NoLeader)) => true,
+            (_, Some(Cause::RequestsFail)) => {
+                let now_ms = self.timeline.now_ms();
+                let last = self.outages.past().last();
+                self.outages.is_any_open()
+                    || last.is_some_and(|line| now_ms < line.until_ms + OUTAGE_ERRORS_MS)
+            }
             (Problem::UnreadableRecords(_), _) => {
                 findings.iter().any(|other| matches!(other.problem, Problem::NodeDown { .. }))
             }
