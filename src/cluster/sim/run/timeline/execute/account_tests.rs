@@ -104,9 +104,10 @@ fn the_brokers_count_what_each_load_counts_and_bound_its_latency() {
 #[ignore = "slow"]
 fn a_kill_is_explained_by_partition_and_by_client() {
     let mut timeline = start(1);
+    // The group's first lag, of the records before its start, is history at the time of the fault.
     let script = "consume pay --group billing --name ann
         produce pay --rate 10/s --acks 0 --name blind
-        pass 8s
+        pass 20s
         link cut 1 2,3
         pass 500ms
         kill 1
@@ -165,5 +166,8 @@ fn a_load_that_ends_in_an_outage_has_failed_records_and_keeps_its_account() {
     run_script_in(&mut timeline, script);
     let ended = account(&mut timeline, "apart");
     assert_eq!(ended.failed.least(), waiting.waiting.map(|waiting| waiting.records));
-    assert!(ended.waiting.is_none() && ended.latency.expect("it is known").longest_ms >= 5_000);
+
+    // Its first record after the kill has waited for almost 2 s, and for 3 s more after the stop.
+    let longest_ms = ended.latency.expect("it is known").longest_ms;
+    assert!(ended.waiting.is_none() && (4_900..=5_100).contains(&longest_ms), "{ended:?}");
 }
