@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 
 /// For each command with a quantity, a line that has or can take all of them. `{}` is a positional
 /// value.
-const LINES: [(&str, &str); 24] = [
+const LINES: [(&str, &str); 25] = [
     ("chaos --for", "chaos --seed 1"),
     ("clock skew", "clock skew 2 +{}"),
     ("consume --max", "consume orders"),
@@ -32,6 +32,7 @@ const LINES: [(&str, &str); 24] = [
     ("produce", "produce orders"),
     ("reassign start", "reassign start orders-0 --to 3,2,1"),
     ("reassign topic", "reassign topic orders --to 1,2,3"),
+    ("restart", "restart 2"),
     ("spread", "spread"),
     ("status", "status --why"),
     ("topic replicate --", "topic replicate orders 3"),
@@ -101,7 +102,7 @@ fn a_live_cluster_answers_after_each_largest_value() {
 
     // These take real time: a message in flight keeps its delay after `heal`.
     let is_instant = |line: &&String| {
-        !["chaos", "status", "link delay"].iter().any(|verb| line.starts_with(verb))
+        !["chaos", "restart", "status", "link delay"].iter().any(|verb| line.starts_with(verb))
     };
     for line in lines_with_largest_values().iter().filter(is_instant) {
         kafkarium_command::parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));

@@ -351,7 +351,8 @@ fn every_hint_that_names_the_program_is_a_command_line_of_it() {
     });
     assert!(hints.len() > 20, "{hints:?}");
     let is_wrong = |hint: &&String| {
-        let words: Vec<OsString> = hint.split_whitespace().map(OsString::from).collect();
+        let words = shlex::split(hint).expect("a shell can read it");
+        let words = Vec::from_iter(words.iter().map(OsString::from));
         // A hint may name a command without its arguments.
         cli::parse(&words).is_err_and(|error| {
             matches!(
