@@ -37,10 +37,10 @@ async function fontFace(file: string, weight: string): Promise<string> {
   return `@font-face{font-family:"kafkarium mono";font-weight:${weight};src:${source}}`;
 }
 
-/** Zopfli takes half a minute, and saves a twentieth. An unoptimised module does not need that. */
+/** Zopfli takes most of a minute, and saves a twentieth. An unoptimised module does not need that. */
 async function compress(module: Buffer): Promise<Buffer> {
   if (process.env.WEB_PROFILE === "dev") return gzipSync(module);
-  return Buffer.from(await zopfli.gzipAsync(module, { numiterations: 1 }));
+  return Buffer.from(await zopfli.gzipAsync(module, { numiterations: 5 }));
 }
 
 function licence(name: string): string {
