@@ -286,3 +286,30 @@ fn a_longer_retention_is_harmless_and_a_paused_consumer_is_listed() {
         assert_eq!(backend.view(&view_request()).faults.len(), faults, "{line}");
     }
 }
+
+#[test]
+fn the_records_that_an_attached_console_deletes_are_events() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start_live_cluster(folder.path(), ClusterOptions::default());
+    for topic in ["orders", "invoices"] {
+        execute_ok(&cluster, &format!("topic create {topic} --partitions 2"));
+        execute_ok(&cluster, &format!("produce {topic} --partition 1 --count 10"));
+    }
+
+    let attached = attach(&cluster, true);
+    let mut backend = AttachedBackend::new(&attached);
+    eventually("the topics", || attached.has_topic("invoices").then_some(()));
+    run_line(&mut backend, "topic delete-records orders-1 --before 4").expect("it may");
+    run_line(&mut backend, "topic empty invoices").expect("it may");
+
+    let events = backend.view(&view_request()).timeline.events;
+    let deletions = events.iter().filter(|event| event.kind == TimelineEventKind::RecordsDeleted);
+    let mut texts = Vec::from_iter(deletions.map(|event| event.text.to_string()));
+    texts.sort();
+    let expected = [
+        "invoices-1: the records before offset 10 were deleted",
+        "orders-1: the records before offset 4 were deleted",
+    ];
+    assert_eq!(texts, expected);
+    cluster.shut_down();
+}

@@ -7,8 +7,8 @@
 //! back.
 
 use super::{
-    AdminError, TIMEOUT_MS, Transport, check_change_error, format_counted_noun, topics,
-    unpack_response, with_retries,
+    AdminError, AdminOutcome, TIMEOUT_MS, TopicEffect, Transport, check_change_error,
+    format_counted_noun, topics, unpack_response, with_retries,
 };
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
@@ -31,7 +31,15 @@ const HIGH_WATERMARK: i64 = -1;
 /// The result of `topic delete-records`.
 pub(super) struct TrimmedPartition {
     partition: PartitionArg,
-    pub(super) log_start: i64,
+    log_start: i64,
+}
+
+impl From<TrimmedPartition> for AdminOutcome {
+    fn from(trimmed: TrimmedPartition) -> AdminOutcome {
+        let topic = trimmed.partition.topic.clone();
+        let log_starts = BTreeMap::from([(trimmed.partition.partition, trimmed.log_start)]);
+        AdminOutcome::with_effect(TopicEffect::RecordsDeleted { topic, log_starts }, trimmed)
+    }
 }
 
 impl From<TrimmedPartition> for Reply {
@@ -46,6 +54,14 @@ pub(super) struct EmptiedTopic {
     name: String,
     /// By the number of the partition.
     log_starts: BTreeMap<i32, i64>,
+}
+
+impl From<EmptiedTopic> for AdminOutcome {
+    fn from(emptied: EmptiedTopic) -> AdminOutcome {
+        let topic = emptied.name.clone();
+        let log_starts = emptied.log_starts.clone();
+        AdminOutcome::with_effect(TopicEffect::RecordsDeleted { topic, log_starts }, emptied)
+    }
 }
 
 impl From<EmptiedTopic> for Reply {

@@ -393,11 +393,10 @@ fn run_topic_command(
         TopicCommand::DeleteRecords { target, before } => {
             delete_records::refuse_ambiguous(target, transport)?;
             let trimmed = delete_records::delete_records(&target.partition, *before, transport)?;
-            let effect = TopicEffect::RecordsDeleted { log_start_offset: trimmed.log_start };
-            return Ok(AdminOutcome::with_effect(effect, trimmed));
+            return Ok(trimmed.into());
         }
         TopicCommand::Empty { name } => {
-            delete_records::empty_topic(name, transport).map(Reply::from)
+            return delete_records::empty_topic(name, transport).map(AdminOutcome::from);
         }
     };
     reply.map(AdminOutcome::from)

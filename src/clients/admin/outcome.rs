@@ -2,24 +2,25 @@
 
 use kafkarium_command::Reply;
 use kafkarium_protocol::ids::TopicId;
+use std::collections::BTreeMap;
 
 /// The reply of a command, with the values that a caller may decide by.
 #[derive(Debug, Clone)]
 pub struct AdminOutcome {
     pub reply: Reply,
-    /// Set after a successful `topic create` or `topic delete-records`.
+    /// Set after a successful `topic create`, `topic delete-records` or `topic empty`.
     pub topic_effect: Option<TopicEffect>,
 }
 
 /// What a command has done to a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TopicEffect {
     /// The topic is new. Clusters before Kafka 2.8 return no id.
     Created { id: Option<TopicId> },
     /// `topic create --if-not-exists` has found the topic, and changed nothing.
     AlreadyExisted,
-    /// The partition now begins at this offset.
-    RecordsDeleted { log_start_offset: i64 },
+    /// These partitions of the topic, by number, now begin at these offsets.
+    RecordsDeleted { topic: String, log_starts: BTreeMap<i32, i64> },
 }
 
 impl AdminOutcome {

@@ -13,7 +13,8 @@ use super::status;
 use crate::incident::CHANGE_REFUSAL;
 use kafkarium_admin::configs::DescribedSetting;
 use kafkarium_admin::permissions::RequiredAcl;
-use kafkarium_admin::{AdminOutcome, Transport, queries};
+use kafkarium_admin::{AdminOutcome, TopicEffect, Transport, queries};
+use kafkarium_base::time::Instant;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
@@ -29,11 +30,13 @@ use kafkarium_command::{
 use kafkarium_faults::Fault;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
+use kafkarium_observer::client_counters::RecordDeletion;
 use kafkarium_protocol::codec::Response;
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::BrokerState;
 use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long a command waits for new data before it counts as unknown.
@@ -315,11 +318,30 @@ impl AttachedCluster {
             return reply.into();
         }
 
-        kafkarium_admin::run_with_outcome(command, &mut transport).unwrap_or_else(|| {
+        let Some(outcome) = kafkarium_admin::run_with_outcome(command, &mut transport) else {
             let reason =
                 format!("`{command}` works only in the console: type it at its `:` prompt");
-            Reply::failed(reason).into()
-        })
+            return Reply::failed(reason).into();
+        };
+        if let Some(TopicEffect::RecordsDeleted { topic, log_starts }) = &outcome.topic_effect {
+            self.record_deletions(topic, log_starts);
+        }
+        outcome
+    }
+
+    /// Tells the observer of our own deletion, which the polls cannot tell from retention.
+    fn record_deletions(&self, topic: &str, log_starts: &BTreeMap<i32, i64>) {
+        let at = Instant::from_millis(self.inner.now_ms());
+        let observer = &mut self.inner.lock_state().observer;
+        let Some(&id) = observer.metadata_image().topic_ids.get(topic) else { return };
+
+        let deletions = log_starts.iter().map(|(&number, &log_start)| RecordDeletion {
+            partition: PartitionId::new(id, number),
+            topic: topic.into(),
+            log_start,
+            at,
+        });
+        observer.record_deletions(deletions.collect());
     }
 
     /// The result of `expect`: whether a condition holds, once the cluster has returned its data.

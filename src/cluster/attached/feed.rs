@@ -247,6 +247,7 @@ impl PolledClusterEventEmitter {
                 broker,
                 poller.remote.failed_log_dirs.get(&broker).map_or(&[], Vec::as_slice),
             );
+            observer.set_cordoned(broker, poller.remote.cordoned.contains(&broker));
 
             let claimed =
                 poller.remote.stale_leaderships.get(&broker).into_iter().flat_map(BTreeMap::keys);

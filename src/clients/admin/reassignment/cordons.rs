@@ -37,7 +37,7 @@ pub(super) fn fetch_cordoned_brokers(
 }
 
 /// Whether all log directories that work are cordoned. One that has failed takes no replica either.
-fn is_cordoned(response: &DescribeLogDirsResponse) -> bool {
+pub fn is_cordoned(response: &DescribeLogDirsResponse) -> bool {
     let mut online = response.results.iter().filter(|dir| dir.error_code == 0).peekable();
     online.peek().is_some() && online.all(|dir| dir.is_cordoned)
 }

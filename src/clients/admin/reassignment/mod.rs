@@ -17,6 +17,7 @@ mod results;
 mod tests;
 mod throttle;
 
+pub use cordons::is_cordoned;
 pub(super) use progress::list_ongoing_reassignments;
 pub use reassigner::{
     ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner, ReassignmentStateMachine,

@@ -3,6 +3,7 @@
 //! own console has to name the cause. `--nocapture` prints the table.
 
 mod consoles;
+mod cordons;
 mod findings;
 mod groups;
 mod lasting;

@@ -274,6 +274,7 @@ impl PolledClusterState {
         self.transactions.remove(&id);
         self.disks.remove(&id);
         self.failed_log_dirs.remove(&id);
+        self.cordoned.remove(&id);
         self.update_broker_images();
     }
 

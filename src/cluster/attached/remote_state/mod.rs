@@ -25,6 +25,7 @@ use reassignments::UnconfirmedReassignments;
 
 use kafka_protocol::messages as m;
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource, is_authorization_error};
+use kafkarium_admin::reassignment::is_cordoned;
 use kafkarium_base::log_summary::ProducerStateDetail;
 use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -167,6 +168,8 @@ pub(super) struct PolledClusterState {
     pub(super) transactions: BTreeMap<BrokerId, BTreeMap<Arc<str>, TransactionalIdSnapshot>>,
     pub(super) disks: BTreeMap<BrokerId, DiskUsage>,
     pub(super) failed_log_dirs: BTreeMap<BrokerId, Vec<String>>,
+    /// The brokers whose log directories are all cordoned.
+    pub(super) cordoned: BTreeSet<BrokerId>,
     /// The producers of the partition in the detail view.
     pub(super) producers: Option<(PartitionId, Vec<ProducerStateDetail>)>,
     /// Settings of the topics that were in view.
@@ -635,6 +638,11 @@ impl PolledClusterState {
         }
         self.mark_data_available(AttachedClusterDataKind::Sizes);
         self.failed_log_dirs.insert(broker, failed);
+        if is_cordoned(response) {
+            self.cordoned.insert(broker);
+        } else {
+            self.cordoned.remove(&broker);
+        }
 
         // Space in one log directory does not help the partitions in another, so the fullest one
         // counts.

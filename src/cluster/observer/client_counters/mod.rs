@@ -130,8 +130,7 @@ fn find_deletions(
         let Some(id) = cx.image.topic_ids.get(topic.name.as_str()) else { continue };
         let name: Arc<str> = topic.name.as_str().into();
 
-        let results =
-            topic.partitions.iter().filter(|one| one.error_code == 0 && one.low_watermark > 0);
+        let results = topic.partitions.iter().filter(|one| one.error_code == 0);
         deletions.extend(results.map(|result| RecordDeletion {
             partition: PartitionId::new(*id, result.partition_index),
             topic: Arc::clone(&name),

@@ -83,6 +83,11 @@ impl Observer {
         }
     }
 
+    /// Sets whether all log directories of a broker are cordoned (KIP-1066).
+    pub fn set_cordoned(&mut self, broker: BrokerId, is_cordoned: bool) {
+        self.brokers.set_cordoned(broker, is_cordoned);
+    }
+
     /// Sets the partitions that a broker leads by its own metadata, and that have another leader in
     /// a later epoch.
     pub fn set_stale_leaderships(&mut self, broker: BrokerId, partitions: Vec<PartitionId>) {
@@ -308,8 +313,12 @@ impl Observer {
         let unassigned = self.coordinators.groups().unassigned_partitions().take(ATTENTION_MAX);
         let unassigned = unassigned
             .filter_map(|(topic, number)| Some(self.partitions.by_name(topic, number)?.id));
-        let (group, scene) = (group.as_deref(), scene.as_ref());
-        self.planner.partitions_to_poll(&self.partitions, group, scene, unassigned)
+        self.planner.partitions_to_poll(
+            &self.partitions,
+            group.as_deref(),
+            scene.as_ref(),
+            unassigned,
+        )
     }
 
     /// The partitions with committed offsets of these groups: their lag depends on the ends of

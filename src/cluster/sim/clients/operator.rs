@@ -170,7 +170,7 @@ impl SimAdminClient {
             Reply::Failed { reason, .. } => reason,
         };
         trace(format_args!("`{}`: {message}", admin.operation()));
-        self.record_log_start(admin.operation(), *topic_effect);
+        self.record_log_start(admin.operation(), topic_effect.as_ref());
 
         let pause_ms = match &mut self.final_commands {
             None if now < self.config.until => self.rng.next_between(1, self.config.pause_ms),
@@ -219,12 +219,12 @@ impl SimAdminClient {
         commands
     }
 
-    fn record_log_start(&mut self, command: &Command, effect: Option<TopicEffect>) {
+    fn record_log_start(&mut self, command: &Command, effect: Option<&TopicEffect>) {
         if let Command::Topic(TopicCommand::DeleteRecords { target, .. }) = command
-            && let Some(TopicEffect::RecordsDeleted { log_start_offset }) = effect
+            && let Some(TopicEffect::RecordsDeleted { log_starts, .. }) = effect
         {
             let (known_start, _) = self.starts.entry(target.partition.clone()).or_default();
-            *known_start = log_start_offset.max(*known_start);
+            *known_start = log_starts[&target.partition.partition].max(*known_start);
         }
     }
 

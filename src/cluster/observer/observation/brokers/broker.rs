@@ -156,6 +156,10 @@ pub(crate) struct ObservedBroker {
     /// The log directories that have failed while it keeps running (KIP-112).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) failed_log_dirs: Vec<String>,
+    /// In an attached cluster: it takes no new replica (KIP-1066). Only previews need that, so a
+    /// recording does not have it.
+    #[serde(skip)]
+    pub(crate) is_cordoned: bool,
     /// In an attached cluster: the partitions that it leads by its own metadata, and that have
     /// another leader in a later epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -204,6 +208,7 @@ impl ObservedBroker {
             disk: None,
             disk_error: None,
             failed_log_dirs: Vec::new(),
+            is_cordoned: false,
             stale_leaderships: Vec::new(),
             log_bytes: 0,
             chips: Vec::new(),

@@ -275,6 +275,12 @@ impl ObservedBrokers {
         node.map(|node| node.failed_log_dirs = paths.to_vec()).is_some()
     }
 
+    pub(crate) fn set_cordoned(&mut self, id: BrokerId, is_cordoned: bool) {
+        if let Some(node) = self.nodes.get_mut(&id) {
+            node.is_cordoned = is_cordoned;
+        }
+    }
+
     /// Returns whether they have changed.
     pub(crate) fn set_stale_leaderships(
         &mut self,

@@ -73,7 +73,8 @@ fn changed_settings(
 
     let mut settings = Vec::new();
     for key in BTreeSet::from_iter(old.keys().chain(new.keys())) {
-        let (from, to) = (old.get(key), new.get(key));
+        let from = old.get(key);
+        let to = new.get(key);
         if from != to {
             settings.push(format!("{key} {} → {}", shown(key, from), shown(key, to)));
         }
@@ -152,8 +153,9 @@ impl Observer {
     pub fn record_deletions(&mut self, deletions: Vec<RecordDeletion>) {
         let events = self.timeline.events_mut();
         for RecordDeletion { partition, topic, log_start, at } in deletions {
-            // Kafka Streams deletes what it has read of these, in place of a retention.
-            if is_internal(&topic) || topic.ends_with("-repartition") {
+            // Kafka Streams deletes what it has read of its repartition topics, in place of a
+            // retention.
+            if log_start <= 0 || is_internal(&topic) || topic.ends_with("-repartition") {
                 continue;
             }
 

@@ -31,6 +31,7 @@ use crate::observation::brokers::QuorumReader;
 use crate::observation::brokers::controller::ObservedController;
 use crate::observation::clients::coordinator_snapshots::CoordinatorSnapshots;
 use crate::observation::clients::{ApplicationReader, ClientReader};
+use crate::observation::coverage::Coverage;
 use crate::observation::diagnosis::Diagnoser;
 use crate::observation::event_ring::EventRing;
 use crate::observation::groups::ObservedGroups;
@@ -105,6 +106,7 @@ pub(crate) struct Explainer<'a> {
     controller: &'a ObservedController,
     image: &'a MetadataImage,
     partitions: &'a ObservedPartitions,
+    coverage: &'a Coverage,
     coordinated: &'a CoordinatorSnapshots,
     groups: &'a ObservedGroups,
     traffic: &'a ObservedClientTraffic,
@@ -136,6 +138,7 @@ impl<'a> Explainer<'a> {
             controller: &observer.controller,
             image: observer.metadata.image(),
             partitions: &observer.partitions,
+            coverage: &observer.coverage,
             coordinated: observer.coordinators.snapshots(),
             groups: observer.coordinators.groups(),
             traffic: observer.clients.traffic(),

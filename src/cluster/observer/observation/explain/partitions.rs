@@ -66,8 +66,11 @@ impl Explainer<'_> {
     }
 
     fn explain_stall(&self, partition: &ObservedPartition) -> CausalExplanation {
-        let offset = partition.high_watermark.map_or_else(|| "–".to_owned(), format_thousands);
-        let question = format!("Why does {}'s high watermark stand at {offset}?", partition.name);
+        let name = &partition.name;
+        let question = match self.coverage.high_watermark(partition).map(format_thousands) {
+            Some(offset) => format!("Why does {name}'s high watermark stand at {offset}?"),
+            None => format!("Why does {name}'s high watermark stand still?"),
+        };
 
         let stall = self
             .events

@@ -8,7 +8,7 @@ use super::{
 };
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::placement::{
-    ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal,
+    ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, describe_cordons,
 };
 use kafkarium_command::values::{PartitionArg, join_ids};
 use kafkarium_command::{Command, TopicCommand, resolve_selector};
@@ -197,7 +197,8 @@ impl Forecaster<'_> {
 
             let kept = partition.end_shared_with_last_leader(winner);
             let running = state.replicas.iter().filter(|broker| self.is_up(**broker));
-            let mut reports = running.filter_map(|broker| partition.replica_report(*broker));
+            let known = running.filter(|broker| log_end_of(**broker).is_some());
+            let mut reports = known.filter_map(|broker| partition.replica_report(*broker));
             passes_over_records |=
                 reports.any(|other| partition.end_shared_with_last_leader(other) > kept);
         }
@@ -302,9 +303,10 @@ impl Forecaster<'_> {
         partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
 
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
+        let cordoned = self.brokers.iter().filter(|node| node.is_cordoned && self.is_up(node.id));
         ClusterReplicaPlacement {
             brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(),
-            cordoned: BTreeSet::new(),
+            cordoned: cordoned.map(|node| node.id).collect(),
             partitions,
         }
     }
@@ -356,6 +358,7 @@ impl Forecaster<'_> {
             );
         }
 
+        let is_cordoned = |id| self.brokers.get(id).is_some_and(|node| node.is_cordoned);
         let mut copied_bytes = 0;
         let mut unreported = 0;
         for name in named {
@@ -365,7 +368,14 @@ impl Forecaster<'_> {
                     format!("There is no partition {name}."),
                 );
             };
-            let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
+
+            let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker));
+            if let Some(id) = new.clone().find(|id| is_cordoned(**id)) {
+                let cordon = describe_cordons(&BTreeSet::from([*id]));
+                return rejection_effect(&format!("{cordon}, so it gets no new replica"));
+            }
+
+            let new = new.count();
             match self.log_bytes(partition) {
                 Some(size) => copied_bytes += size * new as u64,
                 None => unreported += new,
