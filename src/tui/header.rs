@@ -231,8 +231,10 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 
     match (view.host.world, &view.host.attached) {
         (Some(world), _) => draw_sim_info(pen, view, world, at, right, y),
-        (None, Some(_)) => attached::draw_refresh_hint(pen, view, at, right, y),
-        (None, None) => draw_bootstrap_servers(pen, view, at, right, y),
+        (None, Some(_)) if view.host.can.refresh => {
+            attached::draw_refresh_hint(pen, view, at, right, y)
+        }
+        (None, _) => draw_bootstrap_servers(pen, view, at, right, y),
     }
 }
 

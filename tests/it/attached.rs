@@ -302,9 +302,13 @@ fn the_records_that_an_attached_console_deletes_are_events() {
     run_line(&mut backend, "topic delete-records orders-1 --before 4").expect("it may");
     run_line(&mut backend, "topic empty invoices").expect("it may");
 
-    let events = backend.view(&view_request()).timeline.events;
-    let deletions = events.iter().filter(|event| event.kind == TimelineEventKind::RecordsDeleted);
-    let mut texts = Vec::from_iter(deletions.map(|event| event.text.to_string()));
+    // The view ends at the time of the last poll.
+    let mut texts = eventually("both events", || {
+        let events = &backend.view(&view_request()).timeline.events;
+        let deletions = events.iter().filter(|one| one.kind == TimelineEventKind::RecordsDeleted);
+        let texts = Vec::from_iter(deletions.map(|event| event.text.to_string()));
+        (texts.len() >= 2).then_some(texts)
+    });
     texts.sort();
     let expected = [
         "invoices-1: the records before offset 10 were deleted",

@@ -19,10 +19,10 @@ fn preview(simulation: &ObservedSimulation, line: &str) -> PredictedCommandEffec
 
 #[test]
 #[ignore = "slow"]
-fn a_move_to_a_cordoned_broker_is_refused_in_its_preview() {
+fn no_preview_promises_a_replica_on_a_cordoned_broker() {
     let mut simulation = ObservedSimulation::new(7, true);
     simulation.execute("topic create orders --assignment 1:2");
-    let moves = ["drain 1", "reassign start orders-0 --to 2,3"];
+    let moves = ["topic replicate orders 3", "reassign start orders-0 --to 2,3"];
 
     simulation.console.edit_response = cordon_all;
     simulation.run_for(8_000);
@@ -31,6 +31,8 @@ fn a_move_to_a_cordoned_broker_is_refused_in_its_preview() {
         assert_eq!(effect.severity, CommandEffectSeverity::Refused, "{line}: {}", effect.text);
         assert!(effect.text.contains("cordoned"), "{line}: {}", effect.text);
     }
+    let drain = preview(&simulation, "drain 1").text;
+    assert!(drain.contains("without copying data") && drain.contains("are cordoned"), "{drain}");
 
     simulation.console.edit_response = |_| {};
     simulation.run_for(35_000);
@@ -38,4 +40,6 @@ fn a_move_to_a_cordoned_broker_is_refused_in_its_preview() {
         let effect = preview(&simulation, line);
         assert_ne!(effect.severity, CommandEffectSeverity::Refused, "{line}: {}", effect.text);
     }
+    let drain = preview(&simulation, "drain 1").text;
+    assert!(!drain.contains("cordoned"), "{drain}");
 }
