@@ -6,7 +6,7 @@
 //! Invariant: a healthy partition has no times, so they cost a recording nothing.
 
 use super::ObservedPartitions;
-use super::partition::{CountedReplica, ObservedPartition, STALL_MS};
+use super::partition::{CountedReplica, ObservedPartition, reports_stall};
 use kafkarium_engine::observe::ReplicaStateReport;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{BrokerReplicaLag, LastCaughtUp};
@@ -26,8 +26,7 @@ pub(super) fn time_of(times: &LagTimes, broker: BrokerId) -> Option<LastCaughtUp
 impl ObservedPartition {
     /// The times after a report that its leader has made at `at_ms`.
     pub(super) fn lag_times_after(&self, at_ms: u64, report: &ReplicaStateReport) -> LagTimes {
-        let is_stalled =
-            report.stalled_since.is_some_and(|since| at_ms >= since.as_millis() + STALL_MS);
+        let is_stalled = reports_stall(at_ms, report);
 
         let time = |broker: BrokerId| {
             // A member of the ISR that has the record at the high watermark holds nothing up.

@@ -549,7 +549,7 @@ impl ObservedPartitions {
             self.blocked.remove(&id);
         }
 
-        let counted = partition.totals_contribution(now_ms, liveness);
+        let counted = partition.totals_contribution(liveness);
         let transition =
             PartitionSeverityChange { from: partition.counted.severity, to: counted.severity };
         if counted != partition.counted {

@@ -27,7 +27,12 @@ use std::sync::Arc;
 
 /// A high watermark that does not move for less than this, in milliseconds, only waits for the next
 /// fetch.
-pub(crate) const STALL_MS: u64 = 300;
+const STALL_MS: u64 = 300;
+
+/// Whether a leader's report of `at_ms` shows a stall that counts.
+pub(super) fn reports_stall(at_ms: u64, report: &ReplicaStateReport) -> bool {
+    report.stalled_since.is_some_and(|since| at_ms >= since.as_millis() + STALL_MS)
+}
 
 /// The state of a broker, as far as its replicas depend on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,6 +94,7 @@ struct LeaderReportedPartitionStats {
     open_transaction_offset: Option<i64>,
     blocking_producer_id: Option<i64>,
     stalled_since_ms: Option<u64>,
+    is_stall_confirmed: bool,
     lag_times: LagTimes,
 }
 
@@ -201,6 +207,10 @@ pub(crate) struct ObservedPartition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) blocking_producer_id: Option<i64>,
     pub(crate) stalled_since_ms: Option<u64>,
+    /// Whether that has lasted [`STALL_MS`] by the leader's own report. The time since the report
+    /// proves nothing. A recording has the conclusion, in `counted`.
+    #[serde(skip)]
+    is_stall_confirmed: bool,
     /// By the last report of a leader.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) lag_times: LagTimes,
@@ -239,6 +249,7 @@ impl ObservedPartition {
             blocked_since_ms: None,
             blocking_producer_id: None,
             stalled_since_ms: None,
+            is_stall_confirmed: false,
             lag_times: LagTimes::new(),
             severity_since_ms: at_ms,
             watermark_per_s: Rate::ZERO,
@@ -456,6 +467,7 @@ impl ObservedPartition {
             open_transaction_offset,
             blocking_producer_id: replica.blocking_producer_id,
             stalled_since_ms,
+            is_stall_confirmed: reports_stall(at_ms, replica),
             lag_times,
         });
         (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
@@ -504,6 +516,7 @@ impl ObservedPartition {
                     leader_report.blocking_producer_id.or(self.blocking_producer_id);
             }
             self.stalled_since_ms = leader_report.stalled_since_ms;
+            self.is_stall_confirmed = leader_report.is_stall_confirmed;
             self.lag_times = leader_report.lag_times;
         }
     }
@@ -691,13 +704,11 @@ impl ObservedPartition {
     /// What the partition adds to the totals now.
     pub(crate) fn totals_contribution(
         &self,
-        now_ms: u64,
         liveness: &LivenessByBroker,
     ) -> PartitionTotalsContribution {
         let leader = self.active_leader(liveness);
         let is_measured = self.reachable_leader(liveness).is_some();
-        let is_stalled = is_measured
-            && self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
+        let is_stalled = is_measured && self.stalled_since_ms.is_some() && self.is_stall_confirmed;
         let is_under_replicated = self.state.is_under_replicated();
         let severity = match leader {
             None => PartitionSeverity::NoLeader,

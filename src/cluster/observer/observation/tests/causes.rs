@@ -204,6 +204,21 @@ fn a_past_explanation_ends_where_it_did_then() {
 }
 
 #[test]
+fn a_record_that_an_old_report_has_caught_on_its_way_is_no_stall() {
+    let mut host = FakeHost::new(3);
+    host.ends.insert((broker_id(1), orders(0)), 1);
+    host.stalled.insert(orders(0), host.now_ms);
+    host.report_snapshots();
+
+    // It is committed at once. Much later, a follower reports before the leader.
+    host.ends.extend([((broker_id(2), orders(0)), 1), ((broker_id(3), orders(0)), 1)]);
+    host.stalled.clear();
+    host.advance(5_000);
+    host.observer.apply_snapshot(&host.snapshot_of(broker_id(2)));
+    assert_eq!(host.view().totals.stalled, 0);
+}
+
+#[test]
 fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
     let mut host = FakeHost::new(3);
     host.ends.extend([((broker_id(1), orders(0)), 40), ((broker_id(2), orders(0)), 40)]);
