@@ -155,3 +155,16 @@ test.describe("on a phone", () => {
     await expect(page).toHaveTitle(/^The price of acks/);
   });
 });
+
+test("the list of events opens, and filters", async ({ page }) => {
+  await open(page, ONE_TOPIC);
+  await runLine(page, "events");
+  await expect(screen(page)).toContainText(/TIME\s+KIND\s+EVENT/);
+  await expect(screen(page)).toContainText("topic orders created");
+
+  await runLine(page, "config alter topic orders --set max.message.bytes=2000000");
+  await expect(screen(page)).toContainText("max.message.bytes default → 2000000");
+  await runLine(page, "events max.message");
+  await expect(screen(page)).not.toContainText("topic orders created");
+  await expect(screen(page)).toContainText("max.message.bytes default → 2000000");
+});
