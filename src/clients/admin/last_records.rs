@@ -41,14 +41,14 @@ pub(crate) fn find_start_offset(
         let max_wait_ms = if empty_fetches.is_remote(offset) { REMOTE_MAX_WAIT_MS } else { 0 };
         let request = build_fetch(partition, offset, max_wait_ms);
         let response = send_request!(transport, to, Fetch, request)?;
-        check_read_error(partition, ReadApi::Fetch, response.error.code(), transport)?;
+        check_read_error(partition, ReadApi::Fetch, response.error.code())?;
         let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
         let Some(part) = response.topics.first().and_then(|topic| topic.partitions.first()) else {
             wait(format!("the leader of {partition} returns no records"), throttle, transport)?;
             continue;
         };
 
-        check_read_error(partition, ReadApi::Fetch, part.error.code(), transport)?;
+        check_read_error(partition, ReadApi::Fetch, part.error.code())?;
         if let Some(error) = unparsable_batch_error(partition, offset, part) {
             return Err(AdminError::new(error.message));
         }
@@ -111,6 +111,6 @@ fn fetch_local_start(
     let Some(part) = response.topics.first().and_then(|topic| topic.partitions.first()) else {
         return Err(AdminError::new(format!("the leader of {partition} returns no offset")));
     };
-    check_read_error(partition, ReadApi::ListOffsets, part.error_code, transport)?;
+    check_read_error(partition, ReadApi::ListOffsets, part.error_code)?;
     Ok(part.offset)
 }

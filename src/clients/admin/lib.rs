@@ -52,6 +52,7 @@ use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
     ClientEnvironment, ClientRequestError, ClientRequestErrorKind, DestinationBroker, ReadApi,
+    retries_read,
 };
 use kafkarium_command::{
     BrokerCommand, Command, ConfigCommand, ElectCommand, PartialResult, QuorumCommand,
@@ -463,14 +464,9 @@ impl AdminError {
     }
 
     /// The error of a leader for a read of a partition. It is retried as a consumer would.
-    fn of_read(
-        partition: &dyn Display,
-        api: ReadApi,
-        error: ErrorCode,
-        environment: ClientEnvironment,
-    ) -> AdminError {
+    fn of_read(partition: &dyn Display, api: ReadApi, error: ErrorCode) -> AdminError {
         AdminError {
-            is_retriable: environment.retries_read(api, error),
+            is_retriable: retries_read(api, error),
             ..AdminError::from_code(&partition.to_string(), error, None)
         }
     }
@@ -584,15 +580,10 @@ fn check_error(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), 
 }
 
 /// The same for the response to a read of a partition.
-fn check_read_error(
-    partition: &dyn Display,
-    api: ReadApi,
-    code: i16,
-    transport: &dyn Transport,
-) -> Result<(), AdminError> {
+fn check_read_error(partition: &dyn Display, api: ReadApi, code: i16) -> Result<(), AdminError> {
     match ErrorCode::from_code(code) {
         ErrorCode::None => Ok(()),
-        error => Err(AdminError::of_read(partition, api, error, transport.environment())),
+        error => Err(AdminError::of_read(partition, api, error)),
     }
 }
 

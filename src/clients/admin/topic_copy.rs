@@ -418,7 +418,7 @@ fn try_list_offsets(
             Ok(offset) => _ = found.insert(partition, offset),
             Err(ListOffsetsError::Request(error)) => return Err(error),
             Err(ListOffsetsError::Partition(code)) => {
-                check_read_error(&partition, ReadApi::ListOffsets, code.code(), transport)?
+                check_read_error(&partition, ReadApi::ListOffsets, code.code())?
             }
         }
     }

@@ -390,8 +390,7 @@ pub(super) fn list_offsets_of_topics(
             }
             Err(ListOffsetsError::Partition(code)) => {
                 let name = format!("{topic}-{partition}");
-                let environment = transport.environment();
-                let error = AdminError::of_read(&name, ReadApi::ListOffsets, code, environment);
+                let error = AdminError::of_read(&name, ReadApi::ListOffsets, code);
 
                 // A partition that one broker lacks is no missing topic.
                 let code = if error.is_retriable { None } else { error.code };

@@ -30,7 +30,7 @@ pub use error::{ClientRequestError, ClientRequestErrorKind, ConsumerError, Consu
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
-pub use retries::{ClientEnvironment, ReadApi};
+pub use retries::{ClientEnvironment, ReadApi, retries_read};
 use std::collections::BTreeMap;
 
 /// The receiver of a request.

@@ -13,8 +13,7 @@ pub enum ClientEnvironment {
     /// Sockets to any Kafka cluster.
     #[default]
     Tcp,
-    /// The simulator. Users' lessons compare replies and depend on the times of requests, so a
-    /// client retries exactly the errors of [`is_retriable`], and every error of ListOffsets.
+    /// The simulator.
     Simulated,
 }
 
@@ -27,55 +26,49 @@ pub enum ReadApi {
     OffsetForLeaderEpoch,
 }
 
-impl ClientEnvironment {
-    /// Whether the same batch is sent again (`Sender.canRetry`).
-    pub(crate) fn retries_produce(self, error: ErrorCode) -> bool {
-        let known = ResponseError::try_from_code(error.code());
-        let is_retriable_in_java = known.is_some_and(|known| known.is_retriable());
-        is_retriable(error) || (self == ClientEnvironment::Tcp && is_retriable_in_java)
-    }
+/// Whether the same batch is sent again (`Sender.canRetry`).
+pub(crate) fn retries_produce(error: ErrorCode) -> bool {
+    let known = ResponseError::try_from_code(error.code());
+    let is_retriable_in_java = known.is_some_and(|known| known.is_retriable());
+    is_retriable(error) || is_retriable_in_java
+}
 
-    /// Whether a read is repeated after an error of a partition, or of the whole response
-    /// (`FetchCollector.handleInitializeErrors`, `OffsetFetcherUtils.handleListOffsetResponse`).
-    pub fn retries_read(self, api: ReadApi, error: ErrorCode) -> bool {
-        use ErrorCode as Code;
-        use ReadApi::{Fetch, ListOffsets, OffsetForLeaderEpoch, ShareFetch};
+/// Whether a read is repeated after an error of a partition, or of the whole response
+/// (`FetchCollector.handleInitializeErrors`, `OffsetFetcherUtils.handleListOffsetResponse`).
+pub fn retries_read(api: ReadApi, error: ErrorCode) -> bool {
+    use ErrorCode as Code;
+    use ReadApi::{Fetch, ListOffsets, OffsetForLeaderEpoch, ShareFetch};
 
-        let is_simulated = self == ClientEnvironment::Simulated;
-        match (api, error) {
-            // A new session replaces the one that the broker lacks.
-            (
-                Fetch,
-                Code::FetchSessionIdNotFound
-                | Code::InvalidFetchSessionEpoch
-                | Code::FetchSessionTopicIdError,
-            )
-            | (
-                ShareFetch,
-                Code::ShareSessionNotFound
-                | Code::InvalidShareSessionEpoch
-                | Code::ShareSessionLimitReached,
-            ) => true,
-            // The leader reads the group's state from a coordinator, and chooses the offset itself.
-            (
-                ShareFetch,
-                Code::CoordinatorNotAvailable
-                | Code::CoordinatorLoadInProgress
-                | Code::NotCoordinator
-                | Code::FencedStateEpoch
-                | Code::GroupIdNotFound
-                | Code::OffsetOutOfRange,
-            ) => true,
+    match (api, error) {
+        // A new session replaces the one that the broker lacks.
+        (
+            Fetch,
+            Code::FetchSessionIdNotFound
+            | Code::InvalidFetchSessionEpoch
+            | Code::FetchSessionTopicIdError,
+        )
+        | (
+            ShareFetch,
+            Code::ShareSessionNotFound
+            | Code::InvalidShareSessionEpoch
+            | Code::ShareSessionLimitReached,
+        ) => true,
+        // The leader reads the group's state from a coordinator, and chooses the offset itself.
+        (
+            ShareFetch,
+            Code::CoordinatorNotAvailable
+            | Code::CoordinatorLoadInProgress
+            | Code::NotCoordinator
+            | Code::FencedStateEpoch
+            | Code::GroupIdNotFound
+            | Code::OffsetOutOfRange,
+        ) => true,
 
-            (ListOffsets, _) if is_simulated => true,
-            _ if is_simulated => is_retriable(error),
-
-            (_, Code::TopicAuthorizationFailed | Code::UnsupportedForMessageFormat) => false,
-            (ListOffsets | OffsetForLeaderEpoch, _) => true,
-            (Fetch | ShareFetch, Code::UnknownServerError | Code::InconsistentTopicId) => true,
-            // The broker cannot read its own log.
-            (Fetch | ShareFetch, Code::CorruptMessage) => false,
-            (Fetch | ShareFetch, _) => is_retriable(error),
-        }
+        (_, Code::TopicAuthorizationFailed | Code::UnsupportedForMessageFormat) => false,
+        (ListOffsets | OffsetForLeaderEpoch, _) => true,
+        (Fetch | ShareFetch, Code::UnknownServerError | Code::InconsistentTopicId) => true,
+        // The broker cannot read its own log.
+        (Fetch | ShareFetch, Code::CorruptMessage) => false,
+        (Fetch | ShareFetch, _) => is_retriable(error),
     }
 }

@@ -14,8 +14,8 @@ use kafkarium_client::consumer::empty_fetches::{
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_client::producer::is_retriable;
 use kafkarium_client::{
-    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
-    OutgoingClientRequest,
+    Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
+    OutgoingClientRequest, retries_read,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -301,7 +301,7 @@ impl TopicScanClient {
                 ScanRequest::ListOffsets(_) => ReadApi::ListOffsets,
                 ScanRequest::Fetch(..) => ReadApi::Fetch,
             };
-            let is_retried = ClientEnvironment::Tcp.retries_read(api, error);
+            let is_retried = retries_read(api, error);
             let is_permanent = !is_retried && error != ErrorCode::OffsetOutOfRange;
             let backoff_ms = if is_permanent { ERROR_BACKOFF_MS } else { RETRY_BACKOFF_MS };
             self.not_before_ms.insert(broker, now_ms + backoff_ms);

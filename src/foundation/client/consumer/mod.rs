@@ -29,7 +29,7 @@ use crate::producer::is_retriable;
 use crate::throttle::ThrottleDeadlines;
 use crate::{
     Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
-    DestinationBroker, InFlightRequests, ReadApi,
+    DestinationBroker, InFlightRequests, ReadApi, retries_read,
 };
 use empty_fetches::{
     EmptyFetches, REMOTE_MAX_WAIT_MS, is_conclusively_empty, unparsable_batch_error,
@@ -572,7 +572,7 @@ impl Consumer {
                 self.detect_stale_metadata(&partition, error);
                 if error.is_none() {
                     offsets.insert(partition, part.offset);
-                } else if !self.options.environment.retries_read(ReadApi::ListOffsets, error) {
+                } else if !retries_read(ReadApi::ListOffsets, error) {
                     self.errors.push(ConsumerError::from_code(partition, error));
                 }
             }
@@ -879,7 +879,7 @@ impl Consumer {
                     }
                 }
             }
-        } else if !self.options.environment.retries_read(ReadApi::Fetch, error) {
+        } else if !retries_read(ReadApi::Fetch, error) {
             self.errors.push(ConsumerError::from_code(partition, error));
         }
         position.not_before_ms = now_ms + RETRY_BACKOFF_MS;

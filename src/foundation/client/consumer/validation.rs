@@ -15,7 +15,7 @@ use super::{
 };
 use crate::metadata::{TopicPartition, to_topic_name};
 
-use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker, ReadApi};
+use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker, ReadApi, retries_read};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
@@ -204,7 +204,7 @@ impl Consumer {
     fn on_validation_error(&mut self, now_ms: u64, partition: &TopicPartition, error: ErrorCode) {
         self.needs_metadata = true;
         self.detect_stale_metadata(partition, error);
-        if !self.options.environment.retries_read(ReadApi::OffsetForLeaderEpoch, error) {
+        if !retries_read(ReadApi::OffsetForLeaderEpoch, error) {
             self.errors.push(ConsumerError::from_code(partition, error));
         }
         let position = self.positions.get_mut(partition).expect("just found");

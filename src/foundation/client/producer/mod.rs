@@ -15,6 +15,7 @@ pub use record::{
 };
 
 use crate::metadata::{ClientMetadataCache, TopicPartition, partition_for_key, to_topic_name};
+use crate::retries::retries_produce;
 use crate::throttle::ThrottleDeadlines;
 use crate::{
     Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
@@ -735,7 +736,7 @@ impl Producer {
                     ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
                         self.complete_batch(&partition, Ok(part.base_offset))
                     }
-                    error if self.options.environment.retries_produce(error) => {
+                    error if retries_produce(error) => {
                         let leader = part.current_leader.leader_id.0;
                         let is_hinted = leader >= 0
                             && self.metadata.apply_leader_hint(
@@ -745,8 +746,7 @@ impl Producer {
                             );
                         self.needs_metadata |= !is_hinted;
                         // A leader that is cut off times out, and still names itself.
-                        self.needs_leader_check |= error == ErrorCode::RequestTimedOut
-                            && self.options.environment == ClientEnvironment::Tcp;
+                        self.needs_leader_check |= error == ErrorCode::RequestTimedOut;
                         if let Some(queue) = self.queues.get_mut(&partition) {
                             queue.last_error = Some(error);
                         }
@@ -757,10 +757,7 @@ impl Producer {
                         self.needs_metadata = true;
                         self.schedule_retry(now_ms, &partition, true);
                     }
-                    ErrorCode::UnknownProducerId
-                        if self.is_idempotent()
-                            && self.options.environment == ClientEnvironment::Tcp =>
-                    {
+                    ErrorCode::UnknownProducerId if self.is_idempotent() => {
                         self.on_unknown_producer_id(&partition, part.log_start_offset);
                         self.schedule_retry(now_ms, &partition, true);
                     }

@@ -335,13 +335,8 @@ fn an_authorization_error_fails_at_once_and_an_election_is_retried() {
 
 #[test]
 fn a_producer_that_the_leader_has_forgotten_starts_a_new_epoch() {
-    for (environment, log_start, repeated) in [
-        (ClientEnvironment::Tcp, 40, Some((1, 0))),
-        (ClientEnvironment::Tcp, -1, Some((0, 0))),
-        (ClientEnvironment::Simulated, 40, None),
-    ] {
-        let (mut producer, call) =
-            ready_producer(ProducerOptions { environment, ..Default::default() });
+    for (log_start, repeated) in [(40, Some((1, 0))), (-1, Some((0, 0)))] {
+        let (mut producer, call) = ready_producer(ProducerOptions::default());
         let part = PartitionProduceResponse::default()
             .with_error_code(ErrorCode::UnknownProducerId.code())
             .with_log_start_offset(log_start);

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::consumer::ConsumerRecord;
 use crate::metadata::TopicPartition;
-use crate::{ClientEnvironment, ConsumerError, ReadApi};
+use crate::{ClientEnvironment, ConsumerError, ReadApi, retries_read};
 use kafka_protocol::messages::ShareFetchResponse;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::Response;
@@ -204,9 +204,8 @@ impl ShareConsumer {
 
     /// Keeps the first error of a response or of its partitions that a retry cannot solve.
     fn find_refusal(&mut self, response: &ShareFetchResponse) {
-        let is_final = |error: ErrorCode| {
-            !error.is_none() && !self.options.environment.retries_read(ReadApi::ShareFetch, error)
-        };
+        let is_final =
+            |error: ErrorCode| !error.is_none() && !retries_read(ReadApi::ShareFetch, error);
 
         let error = ErrorCode::from_code(response.error_code);
         if is_final(error) {
