@@ -11,7 +11,7 @@ use super::account::SaslAccount;
 use super::address::BrokerAddress;
 use super::config::{ConnectionConfig, is_mutating_request};
 use super::zookeeper::{ZooKeeperBroker, may_use_zookeeper, needs_zookeeper};
-use super::{account, compat, tls};
+use super::{account, tls};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{ApiVersionsRequest, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -19,9 +19,8 @@ use kafkarium_client::consumer::validation;
 use kafkarium_client::login::{LoginError, SaslClientExchange, SaslSessionLifetime};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::SaslCredentials;
-use kafkarium_client::{
-    ClientRequestError, ClientRequestErrorKind, ClientRequestResult, max_request_version,
-};
+use kafkarium_client::versions::{downgrade_request, negotiate_version, upgrade_response};
+use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, ClientRequestResult};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -886,28 +885,13 @@ impl ConnectionWriteHalf<'_> {
         }
 
         let api = queued.request.api();
-        let newest = match &queued.request {
-            Request::Produce(produce)
-                if produce.topic_data.iter().any(|topic| !topic.topic_id.is_nil()) =>
-            {
-                api.max_version()
-            }
-            Request::Fetch(fetch) if fetch.topics.iter().any(|topic| !topic.topic_id.is_nil()) => {
-                api.max_version()
-            }
-            _ => max_request_version(api),
-        };
-
-        let version = self.versions.get(&api.key()).and_then(|&(min, max)| {
-            let version = max.min(newest);
-            (version >= min.max(api.min_version())).then_some(version)
-        });
+        let version = negotiate_version(&queued.request, self.versions);
         let encoded = match version {
             Some(version) => {
                 self.correlation_id = self.correlation_id.wrapping_add(1);
                 let header =
                     request_header(api, version, self.correlation_id, &self.config.client_id);
-                let (older, name) = compat::downgrade_request(&queued.request, version).unzip();
+                let (older, name) = downgrade_request(&queued.request, version).unzip();
                 let request = older.as_ref().unwrap_or(&queued.request);
                 let frame = codec::encode_request(&header, request).map_err(|error| {
                     ClientRequestError::new(
@@ -1051,7 +1035,7 @@ async fn read_responses(
 
         let result = match codec::decode_response(api, version, frame) {
             Ok((_, response)) => ClientRequestResult::Response(Box::new(match name {
-                Some(name) => compat::upgrade_response(response, name),
+                Some(name) => upgrade_response(response, name),
                 None => response,
             })),
             Err(error) => ClientRequestResult::Failed(ClientRequestError::connection_failed(

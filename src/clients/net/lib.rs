@@ -17,7 +17,6 @@ mod account;
 pub mod address;
 pub mod client_config;
 pub mod cluster_identity;
-mod compat;
 pub mod config;
 mod connection;
 pub mod connection_check;

@@ -3,8 +3,8 @@
 //! a client, and sends the requests that it returns. The same clients run over TCP
 //! (`net/driver.rs`) and in the simulator.
 //!
-//! Not here: API versions. A client uses the newest version without topic ids; the driver converts
-//! to a version that both sides support.
+//! A client writes each request in its newest form. Both drivers convert it to a version that the
+//! broker supports (`versions.rs`).
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -25,9 +25,9 @@ pub mod secret;
 pub mod share;
 mod throttle;
 pub mod transaction;
+pub mod versions;
 
 pub use error::{ClientRequestError, ClientRequestErrorKind, ConsumerError, ConsumerErrorKind};
-use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 pub use retries::{ClientEnvironment, ReadApi, retries_read};
@@ -167,16 +167,5 @@ pub trait Client {
         _broker: BrokerId,
         _versions: &std::collections::BTreeMap<i16, (i16, i16)>,
     ) {
-    }
-}
-
-/// The newest version of an API for our state machines' requests: the last one with topic names.
-pub fn max_request_version(api: ApiKey) -> i16 {
-    match api {
-        ApiKey::Produce | ApiKey::Fetch => 12,
-        ApiKey::OffsetCommit | ApiKey::OffsetFetch => 9,
-        // Only brokers send version 4 and later ones.
-        ApiKey::AddPartitionsToTxn => 3,
-        api => api.max_version(),
     }
 }

@@ -7,11 +7,12 @@
 //!
 //! Not here: the network (`world/clients`), and the requests (`clients`).
 
+use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::time::Instant;
 use kafkarium_client::address_rotation::AddressRotation;
-use kafkarium_client::{DestinationBroker, OutgoingClientRequest, max_request_version};
-use kafkarium_protocol::api::ApiKey;
-use kafkarium_protocol::codec::Response;
+use kafkarium_client::versions::{downgrade_request, negotiate_version, upgrade_response};
+use kafkarium_client::{DestinationBroker, OutgoingClientRequest};
+use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -49,6 +50,8 @@ pub struct SimConnection {
     queued: Vec<OutgoingClientRequest>,
     /// Calls in the order they were sent, with responses that arrived before their turn.
     in_flight: VecDeque<(u64, Option<Box<Response>>)>,
+    /// The names that the responses to these calls do not repeat.
+    omitted_names: BTreeMap<u64, StrBytes>,
     /// A message does not overtake the one before it.
     last_arrival: Instant,
 }
@@ -62,6 +65,7 @@ impl SimConnection {
             versions: None,
             queued: Vec::new(),
             in_flight: VecDeque::new(),
+            omitted_names: BTreeMap::new(),
             last_arrival: Instant::ZERO,
         }
     }
@@ -77,11 +81,15 @@ impl SimConnection {
         self.last_arrival = self.last_arrival.max(at);
     }
 
-    /// The newest version that both sides support, if any.
-    pub(crate) fn usable_version(&self, api: ApiKey) -> Option<i16> {
-        let &(min, max) = self.versions.as_ref()?.get(&api.key())?;
-        let version = max.min(max_request_version(api));
-        (version >= min.max(api.min_version())).then_some(version)
+    /// The request of a call in the newest version that both sides support, if there is one.
+    pub(crate) fn negotiate(&mut self, call: OutgoingClientRequest) -> Option<(i16, Request)> {
+        let version = negotiate_version(&call.request, self.versions.as_ref()?)?;
+        let Some((converted, name)) = downgrade_request(&call.request, version) else {
+            return Some((version, call.request));
+        };
+
+        self.omitted_names.insert(call.id, name);
+        Some((version, converted))
     }
 }
 
@@ -225,7 +233,10 @@ impl SimConnectionPool {
         if let Some((_, slot)) =
             connection.in_flight.iter_mut().find(|(waiting, _)| *waiting == call)
         {
-            *slot = Some(response);
+            *slot = Some(match connection.omitted_names.remove(&call) {
+                Some(name) => Box::new(upgrade_response(*response, name)),
+                None => response,
+            });
         }
 
         let mut ready = Vec::new();

@@ -14,9 +14,8 @@ use crate::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafkarium_base::injectable::ChosenError;
 use kafkarium_base::time::Instant;
-use kafkarium_client::{
-    ClientRequestError, ClientRequestResult, OutgoingClientRequest, max_request_version,
-};
+use kafkarium_client::versions::newest_version;
+use kafkarium_client::{ClientRequestError, ClientRequestResult, OutgoingClientRequest};
 use kafkarium_cluster::ack_audit::AuditedProducer;
 use kafkarium_command::client_faults::matches_id;
 use kafkarium_engine::injection::InjectedError;
@@ -700,18 +699,16 @@ impl World {
         route: SimConnectionKey,
         call: OutgoingClientRequest,
     ) -> bool {
-        let api: ApiKey = call.request.api();
-        let version = client
-            .connections
-            .connection(route)
-            .and_then(|connection| connection.usable_version(api));
-        let Some(version) = version else {
-            client.connections.cancel_request(route, call.id);
-            fail_call(client, self.now, call.id, &format!("{} is not served", api.name()));
+        let id = call.id;
+        let api = call.request.api();
+        let connection = client.connections.connection(route);
+        let Some((version, request)) = connection.and_then(|open| open.negotiate(call)) else {
+            client.connections.cancel_request(route, id);
+            fail_call(client, self.now, id, &format!("{} is not served", api.name()));
             return false;
         };
 
-        self.send_request(client, route, call.id, version, call.request);
+        self.send_request(client, route, id, version, request);
         true
     }
 
@@ -813,7 +810,7 @@ impl World {
     /// Sends a broker a request from outside. [`World::take_admin_response`] returns the response.
     pub fn send_admin_request(&mut self, broker: BrokerId, request: Request) -> u64 {
         self.last_admin_request += 1;
-        let version = max_request_version(request.api());
+        let version = newest_version(&request);
         let at = Instant(self.now.0 + ADMIN_DELAY_NS);
         let incarnation = self.nodes.get(&broker).map_or(0, |node| node.incarnation);
         let connection = ADMIN_CONNECTION;

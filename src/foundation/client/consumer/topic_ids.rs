@@ -8,7 +8,6 @@
 //! at the positions that it had there.
 
 use super::{Consumer, ConsumerPartitionFetchState, ReadGap, StartOffset};
-use crate::ClientEnvironment;
 use crate::metadata::TopicPartition;
 use kafka_protocol::messages::MetadataResponse;
 use kafkarium_protocol::codec::Response;
@@ -34,12 +33,10 @@ pub(super) struct TopicIds {
 
 impl Consumer {
     /// The id by which it fetches a topic, or nil. A fetch by name would return the records of a
-    /// later topic from the old position. The TCP driver restores the name of a single topic only.
+    /// later topic from the old position. A driver restores the name of a single topic only.
     pub(super) fn fetch_topic_id(&self, topic: &str) -> Uuid {
-        let can_use_id =
-            self.topics.len() == 1 && self.options.environment == ClientEnvironment::Tcp;
         match self.topic_ids.get(topic) {
-            Some(ids) if can_use_id => ids.current,
+            Some(ids) if self.topics.len() == 1 => ids.current,
             _ => Uuid::nil(),
         }
     }

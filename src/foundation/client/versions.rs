@@ -1,4 +1,7 @@
-//! Translates requests and responses for older brokers. Newer brokers take several groups or
+//! Chooses the version of a request, for the TCP driver and the simulator alike, and translates
+//! requests and responses for it.
+//!
+//! Clients write their requests for newer brokers. Those take several groups or
 //! transactional ids in one request (FindCoordinator from version 4 on, KIP-699; OffsetFetch from 8
 //! on, KIP-709; LeaveGroup from 3 on, KIP-345), and topic ids (DeleteTopics from 6 on, KIP-516).
 //! Kafka 2.7 and Redpanda support only names. In turn, the response to a Fetch by topic id gets
@@ -16,8 +19,10 @@ use kafka_protocol::messages::{
     DeleteTopicsRequest, FindCoordinatorRequest, GroupId, LeaveGroupRequest, OffsetFetchRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::requests::{EARLIEST_LOCAL_TIMESTAMP, EARLIEST_TIMESTAMP};
+use std::collections::BTreeMap;
 
 /// The first versions with several keys, and with several groups.
 const BATCHED_COORDINATORS_VERSION: i16 = 4;
@@ -37,9 +42,35 @@ const LOCAL_START_VERSION: i16 = 8;
 /// From here on Fetch has topic ids instead of names (KIP-516).
 const FETCH_BY_ID_VERSION: i16 = 13;
 
+/// The newest version that can express a request. It has topic names, unless it has an id.
+pub fn newest_version(request: &Request) -> i16 {
+    let has_topic_id = match request {
+        Request::Produce(produce) => produce.topic_data.iter().any(|one| !one.topic_id.is_nil()),
+        Request::Fetch(fetch) => fetch.topics.iter().any(|one| !one.topic_id.is_nil()),
+        _ => false,
+    };
+
+    match request.api() {
+        ApiKey::Produce | ApiKey::Fetch if !has_topic_id => 12,
+        ApiKey::OffsetCommit | ApiKey::OffsetFetch => 9,
+        // Only brokers send version 4 and later ones.
+        ApiKey::AddPartitionsToTxn => 3,
+        api => api.max_version(),
+    }
+}
+
+/// The newest version of a request that both sides support, if there is one. `supported` has the
+/// broker's oldest and newest version of each API key.
+pub fn negotiate_version(request: &Request, supported: &BTreeMap<i16, (i16, i16)>) -> Option<i16> {
+    let api = request.api();
+    let &(oldest, newest) = supported.get(&api.key())?;
+    let version = newest.min(newest_version(request));
+    (version >= oldest.max(api.min_version())).then_some(version)
+}
+
 /// The same request for an older version, and the name that its response does not repeat; `None`:
 /// it can be sent unchanged.
-pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Request, StrBytes)> {
+pub fn downgrade_request(request: &Request, version: i16) -> Option<(Request, StrBytes)> {
     match request {
         Request::FindCoordinator(original) if version < BATCHED_COORDINATORS_VERSION => {
             let [key] = &original.coordinator_keys[..] else { return None };
@@ -118,7 +149,7 @@ pub(super) fn downgrade_request(request: &Request, version: i16) -> Option<(Requ
 
 /// Converts the response to a request from [`downgrade_request`] to the form of newer versions.
 /// `name` is the key, group, member or topic that the response does not repeat.
-pub(super) fn upgrade_response(response: Response, name: StrBytes) -> Response {
+pub fn upgrade_response(response: Response, name: StrBytes) -> Response {
     match response {
         Response::FindCoordinator(mut found) => {
             let coordinator = Coordinator::default()
@@ -173,7 +204,6 @@ mod tests {
     use kafka_protocol::messages::leave_group_request::MemberIdentity;
     use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
     use kafka_protocol::messages::{BrokerId, FindCoordinatorResponse, TopicName};
-    use kafkarium_protocol::api::ApiKey;
     use kafkarium_protocol::codec::{RequestHeader, encode_request};
 
     fn can_encode(api: ApiKey, version: i16, request: &Request) -> bool {
@@ -222,6 +252,22 @@ mod tests {
                     && can_encode(api, several, &original)
             );
         }
+    }
+
+    #[test]
+    fn a_fetch_has_a_version_with_topic_ids_only_if_it_has_an_id_and_the_broker_takes_one() {
+        use kafka_protocol::messages::FetchRequest;
+        use kafka_protocol::messages::fetch_request::FetchTopic;
+
+        let version = |id: u128, range| {
+            let topic = FetchTopic::default().with_topic_id(uuid::Uuid::from_u128(id));
+            let request = Request::Fetch(FetchRequest::default().with_topics(vec![topic]));
+            negotiate_version(&request, &BTreeMap::from([(ApiKey::Fetch.key(), range)]))
+        };
+        assert_eq!(version(0, (4, 17)), Some(12));
+        assert_eq!(version(7, (4, 17)), Some(17));
+        assert_eq!(version(7, (4, 11)), Some(11));
+        assert_eq!(version(0, (13, 17)), None);
     }
 
     #[test]
