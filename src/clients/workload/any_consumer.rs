@@ -86,7 +86,6 @@ impl AnyConsumer {
                 group,
                 member_id(),
                 options.max_wait_ms,
-                options.environment,
             )));
         }
 

@@ -10,9 +10,7 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::share::{
     AcknowledgeType, AcquiredOffsetRange, ShareAckOutcome, ShareConsumer, ShareConsumerOptions,
 };
-use kafkarium_client::{
-    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
-};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use kafkarium_command::AcknowledgeTypeArg;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -88,7 +86,6 @@ impl WorkloadShareConsumer {
         group: &str,
         member_id: String,
         max_wait_ms: u32,
-        environment: ClientEnvironment,
     ) -> WorkloadShareConsumer {
         let options = ShareConsumerOptions {
             group: group.to_owned(),
@@ -98,7 +95,7 @@ impl WorkloadShareConsumer {
             request_timeout_ms: REQUEST_TIMEOUT_MS,
             max_records: MAX_RECORDS,
             keeps_records: true,
-            environment,
+            refuses_gaps: false,
         };
         let consumer = ShareConsumer::new(options, 0);
         WorkloadShareConsumer {

@@ -476,11 +476,6 @@ impl ReplicaManager {
         self.partitions.get(&id).map(|replica| &replica.log)
     }
 
-    /// Whether it is the new leader of a partition, and cannot list its end offset yet (KIP-207).
-    pub fn is_high_watermark_behind(&self, id: PartitionId) -> bool {
-        self.leader_replica(id).is_some_and(Replica::is_high_watermark_behind)
-    }
-
     /// A replica, if it leads its partition.
     pub(crate) fn leader_replica(&self, id: PartitionId) -> Option<&Replica> {
         self.partitions.get(&id).filter(|replica| self.is_metadata_current && replica.is_leader())

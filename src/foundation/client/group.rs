@@ -9,8 +9,7 @@
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
 use crate::consumer::{
-    Consumer, ConsumerOptions, ConsumerRecord, EndOffsetRule, OffsetResetStrategy, ReadGap,
-    StartOffset,
+    Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, ReadGap, StartOffset,
 };
 use crate::member::{
     GroupMember, GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch,
@@ -102,11 +101,6 @@ impl GroupConsumer {
     /// for half of its timeout at most.
     pub fn set_processing(&mut self, is_processing: bool) {
         self.member.set_processing(is_processing);
-    }
-
-    /// See [`Consumer::set_end_rule`].
-    pub fn set_end_rule(&mut self, rule: EndOffsetRule) {
-        self.consumer.set_end_rule(rule);
     }
 
     /// See [`Consumer::take_gaps`].

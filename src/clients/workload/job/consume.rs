@@ -20,9 +20,7 @@ use kafkarium_client::consumer::{
 };
 use kafkarium_client::member::GroupMemberClientEvent;
 use kafkarium_client::metadata::{INTERACTIVE_MAX_AGE_MS, TopicPartition};
-use kafkarium_client::{
-    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
-};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use kafkarium_command::positions::{ConsumeEndPosition, NumericTime};
 use kafkarium_command::record_filter::{RecordFilter, UnseenFields};
 use kafkarium_command::values::ConsumeStartPosition;
@@ -62,8 +60,7 @@ const SHARE_RECORDS_DEFERRED_MAX: u64 = 99;
 /// When a read ends, unless it reaches its largest number of records first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadUntil {
-    /// At the end that every partition had when the read began. In the simulator, where no sink is
-    /// slow, at the end of its last fetch.
+    /// At the end that every partition had when the read began.
     End,
     /// When no record has arrived for [`ConsumeJobOptions::stall_timeout`].
     Idle,
@@ -182,17 +179,6 @@ impl ConsumeJobOptions {
         })
     }
 
-    /// The same options for the simulator. The job then lists no end offsets before
-    /// [`ConsumeJob::confirm_end_offsets`], because lessons depend on the times of its requests.
-    pub fn simulated(mut self) -> ConsumeJobOptions {
-        self.consumer.environment = ClientEnvironment::Simulated;
-        self
-    }
-
-    fn is_simulated(&self) -> bool {
-        self.consumer.environment == ClientEnvironment::Simulated
-    }
-
     fn follows(&self) -> bool {
         matches!(self.until, ReadUntil::Idle | ReadUntil::Interrupted)
     }
@@ -202,7 +188,6 @@ impl ConsumeJobOptions {
         let has_group = self.membership.group.is_some();
         let is_endless = self.end.is_none() && self.within.is_none();
         let end_rule = match self.until {
-            _ if self.is_simulated() => self.consumer.end_rule,
             ReadUntil::End => EndOffsetRule::Listed,
             ReadUntil::Interrupted if is_endless => EndOffsetRule::LastFetched,
             _ => EndOffsetRule::AtLeastListed,
@@ -231,7 +216,7 @@ impl ConsumeJobOptions {
     fn needs_share_ends(&self) -> bool {
         let GroupMembershipArgs { group, protocol, .. } = &self.membership;
         let is_share_member = group.is_some() && *protocol == GroupProtocolArg::Share;
-        is_share_member && self.until == ReadUntil::End && !self.is_simulated()
+        is_share_member && self.until == ReadUntil::End
     }
 
     /// Whether it fails unless it gets its largest number of records in time.
@@ -343,9 +328,7 @@ impl<K: RecordSink> ConsumeJob<K> {
         {
             member.limit_request_timeout(JOIN_TIMEOUT_MS);
         }
-        if let AnyConsumer::Share(member) = &mut consumer
-            && !options.is_simulated()
-        {
+        if let AnyConsumer::Share(member) = &mut consumer {
             member.adapt_to_output();
             member.enable_end_confirmation();
             if options.until != ReadUntil::Interrupted {
@@ -443,17 +426,6 @@ impl<K: RecordSink> ConsumeJob<K> {
                  longer than their lock, and the broker has not renewed it"
             )
         })
-    }
-
-    /// Makes a simulated job ask the leaders for the end offsets, as every other job does.
-    pub fn confirm_end_offsets(&mut self) {
-        let rule = EndOffsetRule::AtLeastListed;
-        self.options.consumer.end_rule = rule;
-        match &mut self.consumer {
-            AnyConsumer::Standalone(consumer) => consumer.set_end_rule(rule),
-            AnyConsumer::Group(consumer) => consumer.set_end_rule(rule),
-            AnyConsumer::Share(_) => {}
-        }
     }
 
     /// Whether it has fetched records of aborted or open transactions, and does not leave them out.

@@ -4,7 +4,6 @@
 
 use super::{BankTransferLeg, ClientContext, SimProcessedRecordId};
 use kafkarium_base::time::Instant;
-use kafkarium_client::ClientEnvironment;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_workload::ledger::position_tracker::LedgerConsumerPositionTracker;
 
@@ -87,7 +86,9 @@ impl SimConsumer {
                 defaults.metadata_max_age_ms
             },
             rack: config.rack,
-            environment: ClientEnvironment::Simulated,
+            // As `consume` does, so that it fetches by topic id. The ledger judges the gaps.
+            reports_gaps: true,
+            awaits_metadata_after_failure: true,
             ..defaults
         };
 

@@ -19,7 +19,7 @@ use kafkarium_client::member::{
 };
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::TxnProducerOptions;
-use kafkarium_client::{Client, ClientEnvironment, ConsumerErrorKind};
+use kafkarium_client::{Client, ConsumerErrorKind};
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -390,7 +390,6 @@ impl SimGroupMember {
             request_timeout_ms: REQUEST_TIMEOUT_MS,
             reset: OffsetResetStrategy::Earliest,
             read_committed: true,
-            environment: ClientEnvironment::Simulated,
             ..ConsumerOptions::default()
         };
         let consumer = GroupConsumer::new(member, options);

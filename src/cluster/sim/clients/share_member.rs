@@ -187,7 +187,7 @@ impl SimShareMember {
             request_timeout_ms: REQUEST_TIMEOUT_MS,
             max_records: RECORDS_MAX,
             keeps_records: false,
-            environment: kafkarium_client::ClientEnvironment::Simulated,
+            refuses_gaps: true,
         };
         self.consumer = Some(ShareConsumer::new(options, self.last_call));
     }

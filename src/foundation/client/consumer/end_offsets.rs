@@ -41,11 +41,6 @@ pub(super) struct ListedEnd {
 }
 
 impl Consumer {
-    /// Changes which offset is the end of a partition.
-    pub fn set_end_rule(&mut self, rule: EndOffsetRule) {
-        self.options.end_rule = rule;
-    }
-
     /// Sets the end of a partition, which the caller has listed, unless it has one.
     pub fn set_listed_end(&mut self, partition: TopicPartition, offset: i64) {
         let end = self.ends.entry(partition).or_default();

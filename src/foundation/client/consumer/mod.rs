@@ -28,8 +28,8 @@ use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
 use crate::throttle::ThrottleDeadlines;
 use crate::{
-    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
-    DestinationBroker, InFlightRequests, ReadApi, retries_read,
+    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker,
+    InFlightRequests, ReadApi, retries_read,
 };
 use empty_fetches::{
     EmptyFetches, REMOTE_MAX_WAIT_MS, is_conclusively_empty, unparsable_batch_error,
@@ -115,7 +115,6 @@ pub struct ConsumerOptions {
     /// Whether it looks up no start offset between a failed Metadata request and the next response.
     /// The leader that it knows may be suspended, which would cost another timeout.
     pub awaits_metadata_after_failure: bool,
-    pub environment: ClientEnvironment,
 }
 
 impl Default for ConsumerOptions {
@@ -135,7 +134,6 @@ impl Default for ConsumerOptions {
             end_rule: EndOffsetRule::LastFetched,
             reports_gaps: false,
             awaits_metadata_after_failure: false,
-            environment: ClientEnvironment::Tcp,
         }
     }
 }
@@ -756,8 +754,6 @@ impl Consumer {
             is_cut_short |= part.records.last().is_some_and(|last| last.header.next_offset() < end);
         }
 
-        // A simulated read takes no time, so no limit of time cuts it short.
-        is_cut_short &= self.options.environment != ClientEnvironment::Simulated;
         self.sizer.on_response(latency_ms, bytes, served.as_ref(), is_cut_short);
     }
 

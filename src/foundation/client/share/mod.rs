@@ -21,8 +21,8 @@ mod turns;
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::{
-    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, ConsumerError,
-    DestinationBroker, InFlightRequests,
+    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker,
+    InFlightRequests,
 };
 use backlog::{BacklogQuery, ShareBacklog};
 use kafka_protocol::messages::{
@@ -73,8 +73,9 @@ pub struct ShareConsumerOptions {
     pub max_records: i32,
     /// Whether the caller [takes](ShareConsumer::take_records) the records' content.
     pub keeps_records: bool,
-
-    pub environment: ClientEnvironment,
+    /// Whether acquired offsets without a record are an error. Kafka acquires the gaps that
+    /// compaction leaves; our brokers do not, and the members of a seed check that.
+    pub refuses_gaps: bool,
 }
 
 /// The type of an acknowledgement.

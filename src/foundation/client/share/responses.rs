@@ -8,7 +8,7 @@ use super::{
 };
 use crate::consumer::ConsumerRecord;
 use crate::metadata::TopicPartition;
-use crate::{ClientEnvironment, ConsumerError, ReadApi, retries_read};
+use crate::{ConsumerError, ReadApi, retries_read};
 use kafka_protocol::messages::ShareFetchResponse;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::Response;
@@ -328,8 +328,7 @@ impl ShareConsumer {
 
         if acquired.is_empty() {
             true
-        } else if self.options.environment == ClientEnvironment::Simulated {
-            // Our own brokers acquire no gaps, and the simulator checks that.
+        } else if self.options.refuses_gaps {
             !is_in_batch(acquired.start()) || !is_in_batch(acquired.end())
         } else {
             has_unread_bytes && ends_after_batches

@@ -52,7 +52,7 @@ impl TestMember {
             request_timeout_ms: 30_000,
             max_records: 10,
             keeps_records: true,
-            environment: ClientEnvironment::Tcp,
+            refuses_gaps: false,
         };
         let mut consumer = ShareConsumer::new(options, 0);
         consumer.enable_end_confirmation();

@@ -16,7 +16,7 @@ use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, Entrance,
     LoadControlAction, ProduceRecordsCommandArgs, Reply,
 };
-use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::Caller;
 use kafkarium_workload::any_consumer::AnyConsumer;
 use kafkarium_workload::commands::{
@@ -212,7 +212,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let world = &mut self.0.run_mut().world;
         let options =
             match ConsumeJobOptions::from_command(consume, Entrance::Language, wall_time(now).0) {
-                Ok(options) => options.simulated(),
+                Ok(options) => options,
                 Err(reason) => return Reply::failed(reason),
             };
         let sink = RecordCollector::new(CollectorLimit::REPLY);
@@ -220,7 +220,6 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
 
         let role = SimClientRole::Command(SimWorkloadClient::Reader(Box::new(job)));
         let id = add_client_with_first_broker(world, role, current_broker);
-        confirm_ends_after_election(self.0, id, &consume.topic);
         let Some(SimWorkloadClient::Reader(mut job)) = run_until_client_done(self.0, id) else {
             return Reply::failed("the reader ended without a result");
         };
@@ -297,33 +296,6 @@ impl SimTimeline {
 fn is_client_done(world: &World, id: SimClientId) -> bool {
     world.clients.get(&id).is_none_or(|client| {
         client.is_done(world.now) && !client.connections.has_calls_awaiting_versions()
-    })
-}
-
-/// Runs a reader until it is done, or a new leader of its topic may hide committed records. Only
-/// then does it list the end offsets, because lessons depend on the times of its requests.
-fn confirm_ends_after_election(timeline: &mut SimTimeline, id: SimClientId, topic: &str) {
-    advance_until(timeline, JOB_TIMEOUT_MS, |world| {
-        is_client_done(world, id) || has_leader_behind(world, topic)
-    });
-
-    let client = timeline.run_mut().world.clients.get_mut(&id);
-    if let Some(SimWorkloadClient::Reader(job)) = client.and_then(|client| client.as_workload_mut())
-    {
-        job.confirm_end_offsets();
-    }
-}
-
-/// Whether the high watermark of some leader of a topic has not reached the start of its epoch.
-fn has_leader_behind(world: &World, topic: &str) -> bool {
-    let Some(topic) = newest_image(world).and_then(|image| image.topic_by_name(topic)) else {
-        return false;
-    };
-
-    let mut brokers = world.nodes.values().filter_map(|node| node.broker.as_ref());
-    brokers.any(|broker| {
-        let mut ids = topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number));
-        ids.any(|id| broker.replica_manager().is_high_watermark_behind(id))
     })
 }
 
