@@ -271,8 +271,6 @@ pub(super) struct AlterOutcome {
 
 /// How the new settings compare with the earlier ones.
 enum Comparison {
-    /// No person reads the reply.
-    Skipped,
     /// The earlier values could not be read.
     Unknown,
     /// The names of the settings that had their new value, and of the deleted ones that had none.
@@ -291,8 +289,6 @@ impl AlterOutcome {
         let count = self.changed_count().unwrap_or(self.set_count + self.deleted_count);
         let settings = format_counted_noun(count, "setting");
         let (same, absent) = match &self.comparison {
-            // The hash of a simulated run depends on this text.
-            Comparison::Skipped => return format!("{settings} changed"),
             Comparison::Unknown => {
                 return format!("{settings} applied; the earlier values are unknown");
             }
@@ -337,10 +333,6 @@ pub(super) fn alter(
         deleted_count: deleted.len(),
         comparison,
     };
-    if !transport.reports_changes() {
-        with_retries(transport, |transport| alter_entity(entity, set, deleted, transport))?;
-        return Ok(outcome(Comparison::Skipped));
-    }
 
     // Before the retries, because an attempt without a response may have changed them. A user may
     // lack the right to read them.

@@ -3,8 +3,7 @@
 //! Invariant: the first error is returned with the name of its partition. Records that other
 //! leaders have deleted before it stay deleted, and the error names their partitions. No retry
 //! deletes records that were written since the command began: it deletes up to the high watermarks
-//! that it has read first. In the simulator it asks for the present ones, and reads the result
-//! back.
+//! that it has read first.
 
 use super::{
     AdminError, AdminOutcome, TIMEOUT_MS, TopicEffect, Transport, check_change_error,
@@ -15,7 +14,6 @@ use kafka_protocol::messages::delete_records_request::{
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
-use kafkarium_client::ClientEnvironment;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{PartitionArg, PartitionTarget, Reply};
 use kafkarium_protocol::codec::{Request, Response};
@@ -155,18 +153,15 @@ impl RecordDeletion<'_> {
         topic: &MetadataResponseTopic,
         transport: &mut dyn Transport,
     ) -> Result<(), AdminError> {
-        let is_tcp = transport.environment() == ClientEnvironment::Tcp;
         let id = TopicId(topic.topic_id);
-        if is_tcp && *self.topic_id.get_or_insert(id) != id {
+        if *self.topic_id.get_or_insert(id) != id {
             let reason =
                 format!("another topic has the name {} now, and keeps its records", self.topic);
             return Err(AdminError::new(reason));
         }
 
-        if self.before == HIGH_WATERMARK && is_tcp {
+        if self.before == HIGH_WATERMARK {
             self.read_ends(topic, transport)?;
-        } else if self.before == HIGH_WATERMARK && transport.reports_changes() {
-            self.read_back(topic, transport)?;
         }
 
         let mut by_leader: BTreeMap<BrokerId, Vec<i32>> = BTreeMap::new();
@@ -264,32 +259,6 @@ impl RecordDeletion<'_> {
         check_change_error(&name, result.error_code, reason.as_ref())?;
         Ok(result.low_watermark)
     }
-
-    /// Counts the unconfirmed partitions as done if they are empty, and fails otherwise.
-    fn read_back(
-        &mut self,
-        topic: &MetadataResponseTopic,
-        transport: &mut dyn Transport,
-    ) -> Result<(), AdminError> {
-        let mut topic = topic.clone();
-        topic.partitions.retain(|partition| self.unconfirmed.contains(&partition.partition_index));
-        let (starts, ends) = topics::fetch_offset_ranges(&topic, transport);
-
-        while let Some(&number) = self.unconfirmed.first() {
-            let name = self.name_of(number);
-            let no_leader = format!("{name} has no leader that answers");
-            let start = starts.require(number, &no_leader)?;
-            let end = ends.require(number, &no_leader)?;
-            if start < end {
-                return Err(AdminError::new(format!(
-                    "the deletion in {name} is not confirmed, and its offsets are {start} to {end}"
-                )));
-            }
-            self.unconfirmed.remove(&number);
-            self.log_starts.insert(number, start);
-        }
-        Ok(())
-    }
 }
 
 fn has_error(response: &Response) -> bool {
@@ -302,7 +271,7 @@ pub(super) fn refuse_ambiguous(
     target: &PartitionTarget,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    if target.is_explicit || !transport.reports_changes() {
+    if target.is_explicit {
         return Ok(());
     }
     match super::lookup::topic_exists(&target.partition.to_string(), transport) {

@@ -95,6 +95,13 @@ impl TopicLookup {
         }
     }
 
+    /// Asks any broker for a topic.
+    pub fn request(name: &str, transport: &mut dyn Transport) -> TopicLookup {
+        let request = ClientMetadataCache::build_request(Some(&[name.to_owned()]), false);
+        let response = retry::send_read(transport, DestinationBroker::Any, request);
+        response.as_ref().map_or(TopicLookup::Unknown, TopicLookup::from_metadata)
+    }
+
     fn partition_count(self) -> Option<usize> {
         let TopicLookup::Present { partition_count, .. } = self else { return None };
         Some(partition_count)
@@ -157,7 +164,7 @@ pub trait Transport {
     }
 
     /// Looks a topic up before a change, so that the result can be read back if the response is
-    /// lost. It takes no simulated time, on which lessons depend.
+    /// lost.
     fn look_up_topic(&mut self, _name: &str) -> TopicLookup {
         TopicLookup::Unknown
     }
@@ -214,10 +221,10 @@ pub trait Transport {
         true
     }
 
-    /// Whether a person reads the replies, so that a command first reads the settings that it
-    /// changes, and checks for names with two meanings.
-    fn reports_changes(&self) -> bool {
-        true
+    /// Whether it serves a client in the background, which handles timeouts and unconfirmed changes
+    /// itself.
+    fn is_background(&self) -> bool {
+        false
     }
 
     /// The wall time at the cluster, in milliseconds since 1970. `None`: this transport has no
@@ -538,7 +545,7 @@ impl AdminError {
             .and_then(|error| transport.explain_denial(error, &self.reason));
         let message = missing.unwrap_or(self.reason);
 
-        if self.may_have_changed && transport.reports_changes() {
+        if self.may_have_changed && !transport.is_background() {
             format!("{message}; {UNKNOWN_OUTCOME}")
         } else {
             message

@@ -38,7 +38,7 @@ pub(crate) fn warning(command: &Command, transport: &mut dyn Transport) -> Optio
     let known = settings.iter().filter_map(|setting| find_config_def(scope, setting.key.trim()));
     let unused = Vec::from_iter(known.filter(|def| has_no_effect(def)));
     let first = unused.first()?;
-    if !transport.reports_changes() || !is_kafkarium(resource_type, name, first, transport)? {
+    if !is_kafkarium(resource_type, name, first, transport)? {
         return None;
     }
 

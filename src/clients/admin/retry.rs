@@ -65,7 +65,7 @@ fn wait_for_retry(
     // A broker that reports a timeout may still wait for ZooKeeper. Background clients handle that
     // error themselves.
     let repeats_timeout = error.code == Some(ErrorCode::RequestTimedOut)
-        && transport.reports_changes()
+        && !transport.is_background()
         && !transport.may_use_zookeeper();
     if !error.is_retriable && !repeats_timeout {
         return false;

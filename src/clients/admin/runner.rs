@@ -5,7 +5,7 @@
 //! without a response is sent next. After a connection error all requests are repeated, as Kafka's
 //! admin client finds the leader again.
 
-use super::{AdminError, AdminOutcome, Transport, run_with_outcome};
+use super::{AdminError, AdminOutcome, TopicLookup, Transport, run_with_outcome};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult,
@@ -70,8 +70,12 @@ impl Transport for AdminReplayTransport<'_> {
         has_waited
     }
 
-    fn reports_changes(&self) -> bool {
-        false
+    fn look_up_topic(&mut self, name: &str) -> TopicLookup {
+        TopicLookup::request(name, self)
+    }
+
+    fn is_background(&self) -> bool {
+        true
     }
 }
 

@@ -34,7 +34,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::format::format_thousands;
 use kafkarium_client::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
-use kafkarium_client::{ClientEnvironment, ClientRequestErrorKind, DestinationBroker, ReadApi};
+use kafkarium_client::{ClientRequestErrorKind, DestinationBroker, ReadApi};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
 use kafkarium_command::{ConfigResourceArg, NameListArgs, PartitionArg, TopicCommand};
 use kafkarium_protocol::codec::{Request, Response};
@@ -715,10 +715,9 @@ fn look_up_at_all_brokers(
 /// forwards the request late, when the name can be that of another topic. So it has the id of the
 /// topic wherever the broker takes one, and is not sent for a topic that does not exist.
 pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), AdminError> {
-    let is_tcp = transport.environment() == ClientEnvironment::Tcp;
     let mut before = transport.look_up_topic(name);
     let was_absent = before == TopicLookup::Absent;
-    if is_tcp && was_absent {
+    if was_absent {
         before = look_up_at_all_brokers(name, transport)?;
     }
     let id = match before {
@@ -729,18 +728,17 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<(), Ad
     let mut requested_id = None;
     retry_change(transport, |transport, may_have_changed| {
         // A producer may have created the name again since the first attempt.
-        let needs_id = may_have_changed && transport.reports_changes();
-        if needs_id && id.is_none() {
+        if may_have_changed && id.is_none() {
             fetch_topic_metadata(name, transport)?;
             return Err(AdminError::new(format!("the deletion of {name} is not confirmed")));
         }
 
-        requested_id = if needs_id || is_tcp { id } else { None };
+        requested_id = id;
         let mut result = request_deletion(name, requested_id, transport);
         let lacks_ids = |error: &AdminError| {
             error.no_response == Some(ClientRequestErrorKind::UnsupportedField)
         };
-        if !needs_id && result.as_ref().is_err_and(lacks_ids) {
+        if !may_have_changed && result.as_ref().is_err_and(lacks_ids) {
             requested_id = None;
             result = request_deletion(name, None, transport);
         }

@@ -555,8 +555,7 @@ impl Transport for TcpTransport {
     }
 
     fn look_up_topic(&mut self, name: &str) -> TopicLookup {
-        let response = send_read(self, DestinationBroker::Any, topic_request(name));
-        response.as_ref().map_or(TopicLookup::Unknown, TopicLookup::from_metadata)
+        TopicLookup::request(name, self)
     }
 
     fn wait_for_new_topic(&mut self, name: &str, id: TopicId, replicas: &[BrokerId]) {
