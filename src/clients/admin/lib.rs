@@ -51,8 +51,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
-    ClientEnvironment, ClientRequestError, ClientRequestErrorKind, DestinationBroker, ReadApi,
-    retries_read,
+    ClientRequestError, ClientRequestErrorKind, DestinationBroker, ReadApi, retries_read,
 };
 use kafkarium_command::{
     BrokerCommand, Command, ConfigCommand, ElectCommand, PartialResult, QuorumCommand,
@@ -155,12 +154,6 @@ pub trait Transport {
                 .push((broker, self.send_best_effort(DestinationBroker::Broker(broker), request)));
         }
         results
-    }
-
-    /// What the commands run on. In the simulator they keep the requests on whose times lessons
-    /// depend.
-    fn environment(&self) -> ClientEnvironment {
-        ClientEnvironment::Simulated
     }
 
     /// Looks a topic up before a change, so that the result can be read back if the response is

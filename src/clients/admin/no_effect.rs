@@ -9,7 +9,7 @@ use crate::{Transport, fetch_metadata_of_topics};
 use kafkarium_base::config_def::{ConfigDef, ConfigScope};
 use kafkarium_base::config_table::find_config_def;
 use kafkarium_base::static_config::has_no_effect;
-use kafkarium_client::{ClientEnvironment, DestinationBroker};
+use kafkarium_client::DestinationBroker;
 use kafkarium_command::{Command, ConfigCommand, ConfigResourceArg, TopicCommand};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -55,9 +55,6 @@ fn is_kafkarium(
     def: &ConfigDef,
     transport: &mut dyn Transport,
 ) -> Option<bool> {
-    if transport.environment() == ClientEnvironment::Simulated {
-        return Some(true);
-    }
     if transport.may_use_zookeeper() {
         return Some(false);
     }

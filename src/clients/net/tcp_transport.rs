@@ -12,7 +12,6 @@ use crate::zookeeper::needs_zookeeper;
 use crate::{TcpClientDriver, scram_users, wall_ms};
 use kafkarium_admin::retry::send_read;
 use kafkarium_admin::{AdminError, BrokerResults, TopicLookup, Transport, permissions};
-use kafkarium_client::ClientEnvironment;
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
@@ -454,10 +453,6 @@ impl Transport for TcpTransport {
             return Reply::failed(READ_ONLY_SCRAM_ERROR);
         }
         scram_users::run_credential_command(command, self)
-    }
-
-    fn environment(&self) -> ClientEnvironment {
-        ClientEnvironment::Tcp
     }
 
     fn wall_ms(&self) -> Option<i64> {

@@ -24,8 +24,8 @@ use kafka_protocol::messages::{
 use kafkarium_base::groups::{
     LagWithoutCommit, NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE,
 };
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::share::progress::ShareProgress;
-use kafkarium_client::{ClientEnvironment, DestinationBroker};
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -385,11 +385,8 @@ fn add_progress(groups: Vec<CoordinatedGroup>, transport: &mut dyn Transport) ->
         }
     }
 
-    // Lessons have recorded the virtual time that the requests for each topic take.
-    let is_simulated = transport.environment() == ClientEnvironment::Simulated;
-    let chunk_size = if is_simulated { 1 } else { TOPICS_PER_REQUEST };
     let mut ends = OffsetsByPartition::new();
-    for names in Vec::from_iter(subscribers.keys().cloned()).chunks(chunk_size) {
+    for names in Vec::from_iter(subscribers.keys().cloned()).chunks(TOPICS_PER_REQUEST) {
         // The end of a deleted topic is unknown: the rest is still useful.
         let Ok(mut found) = topics::fetch_current_topics(names, transport) else { continue };
         if found.is_empty() {

@@ -5,7 +5,6 @@
 
 use crate::Transport;
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
-use kafkarium_client::ClientEnvironment;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -16,11 +15,6 @@ pub(super) fn fetch_cordoned_brokers(
     brokers: impl Iterator<Item = BrokerId>,
     transport: &mut dyn Transport,
 ) -> BTreeSet<BrokerId> {
-    // Simulated brokers have no cordons, and lessons depend on the times of requests.
-    if transport.environment() == ClientEnvironment::Simulated {
-        return BTreeSet::new();
-    }
-
     // With an empty list of topics, a broker describes only its directories.
     let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
     let requests = brokers.map(|broker| (broker, Request::DescribeLogDirs(request.clone())));

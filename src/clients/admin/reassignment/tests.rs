@@ -17,7 +17,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_client::{ClientEnvironment, ClientRequestError, DestinationBroker};
+use kafkarium_client::{ClientRequestError, DestinationBroker};
 use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -268,10 +268,6 @@ impl Transport for FakeCluster {
     fn wait_before_retry(&mut self, _: Duration) -> bool {
         self.waits += 1;
         self.waits < 3
-    }
-
-    fn environment(&self) -> ClientEnvironment {
-        ClientEnvironment::Tcp
     }
 
     fn allows_cleanup(&self) -> bool {

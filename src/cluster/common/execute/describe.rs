@@ -4,7 +4,7 @@
 //! applies a change a moment later.
 //!
 //! Invariant: a description that agrees with the `wait` takes the same requests and the same time
-//! as one without a `wait`, because lessons depend on simulated time.
+//! as one without a `wait`.
 
 use super::{CommandResult, HostClients, HostQueries, HostTime};
 use kafkarium_admin::{PartitionDescription, TopicDescription, describe_topic};

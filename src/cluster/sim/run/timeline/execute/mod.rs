@@ -300,8 +300,7 @@ impl SimTransport<'_> {
                 || self.timeline.advance().is_none()
             {
                 self.next += 1;
-                // Without a controller there is no failover to wait for. Lessons about a lost
-                // quorum depend on the time at which the command ends.
+                // Without a controller there is no failover to wait for.
                 let is_retriable = self.timeline.world().controller().is_some();
                 let reason = format!("broker {broker} does not answer");
                 return Err(ClientRequestError {
@@ -363,7 +362,8 @@ impl Transport for SimTransport<'_> {
             return Vec::new();
         }
 
-        // On a copy, the comparison takes no time of the run, whose numbers lessons have recorded.
+        // On a copy, the wait for a silent broker takes no time of the run. So a command that only
+        // looks does not end the moment that a demo shows.
         let mut copy = self.timeline.clone_without_history();
         let mut transport = SimTransport::new(&mut copy);
         let mut responses = Vec::new();
