@@ -12,8 +12,8 @@ use crate::{ClockSpeed, LoadRecordSource, RecordPacer, in_flight_limit, producer
 use bytes::Bytes;
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
-use kafkarium_client::producer::{Producer, ProducerOptions};
-use kafkarium_client::{Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput};
+use kafkarium_client::producer::{CountsAsSent, Producer, ProducerOptions};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::limits::RECORD_OVERHEAD_BYTES;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{Acks, LoadControlAction, ProduceRecordsCommandArgs};
@@ -358,9 +358,9 @@ impl LoadProducer {
         self.start_wall_ms.saturating_add_unsigned(at.as_millis())
     }
 
-    /// The same load for the simulator.
-    pub fn simulated(mut self) -> LoadProducer {
-        self.producer.set_environment(ClientEnvironment::Simulated);
+    /// The same load for a driver that takes records with `acks=0` in another way.
+    pub fn with_counts_as_sent(mut self, counts_as_sent: CountsAsSent) -> LoadProducer {
+        self.producer.set_counts_as_sent(counts_as_sent);
         self
     }
 }

@@ -30,7 +30,7 @@ pub mod versions;
 pub use error::{ClientRequestError, ClientRequestErrorKind, ConsumerError, ConsumerErrorKind};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
-pub use retries::{ClientEnvironment, ReadApi, retries_read};
+pub use retries::{ReadApi, retries_read};
 use std::collections::BTreeMap;
 
 /// The receiver of a request.

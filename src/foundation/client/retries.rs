@@ -7,16 +7,6 @@ use crate::producer::is_retriable;
 use kafka_protocol::ResponseError;
 use kafkarium_protocol::error::ErrorCode;
 
-/// What a client runs on.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum ClientEnvironment {
-    /// Sockets to any Kafka cluster.
-    #[default]
-    Tcp,
-    /// The simulator.
-    Simulated,
-}
-
 /// A request that reads from the leader of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadApi {

@@ -15,7 +15,7 @@ use kafkarium_base::time::Instant;
 use kafkarium_client::producer::{
     BatchDeliveryReport, DeliveryError, OutgoingRecord, Producer, ProducerOptions,
 };
-use kafkarium_client::{Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::{Entrance, ProduceRecordsCommandArgs};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -81,12 +81,6 @@ impl ProduceJobOptions {
             open_transaction: produce.open_transaction.clone(),
             transaction_timeout: produce.transaction_timeout,
         }
-    }
-
-    /// The same options for the simulator.
-    pub fn simulated(mut self) -> ProduceJobOptions {
-        self.producer.environment = ClientEnvironment::Simulated;
-        self
     }
 }
 

@@ -4,10 +4,9 @@ use super::SimClientId;
 use bytes::Bytes;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::{Instant, WallTime};
-use kafkarium_client::ClientEnvironment;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{
-    DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord,
+    CountsAsSent, DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord,
 };
 use kafkarium_command::Acks;
 use kafkarium_observer::rules::InvariantViolation;
@@ -319,7 +318,7 @@ fn producer_options(load: &SimProducerConfig) -> ProducerOptions {
         request_timeout_ms: REQUEST_TIMEOUT_MS,
         retry_backoff_ms: load.retry_backoff_ms,
         creates_topics: false,
-        environment: ClientEnvironment::Simulated,
+        counts_as_sent: CountsAsSent::Immediately,
         ..ProducerOptions::default()
     }
 }

@@ -18,8 +18,7 @@ use crate::metadata::{ClientMetadataCache, TopicPartition, partition_for_key, to
 use crate::retries::retries_produce;
 use crate::throttle::ThrottleDeadlines;
 use crate::{
-    Client, ClientEnvironment, ClientRequestResult, ClientStateMachineOutput, DestinationBroker,
-    InFlightRequests,
+    Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, InFlightRequests,
 };
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -67,7 +66,17 @@ pub struct ProducerOptions {
     /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more
     /// partitions.
     pub metadata_max_age_ms: u64,
-    pub environment: ClientEnvironment,
+    /// When a record with `acks=0` counts as sent.
+    pub counts_as_sent: CountsAsSent,
+}
+
+/// When a request without a response counts as sent, which depends on the driver.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CountsAsSent {
+    /// When the driver reports that the socket has taken it.
+    WhenWritten,
+    /// At once, because the simulated network has no buffer that can be full.
+    Immediately,
 }
 
 impl Default for ProducerOptions {
@@ -85,16 +94,15 @@ impl Default for ProducerOptions {
             creates_topics: true,
             pins_topic_ids: false,
             metadata_max_age_ms: 300_000,
-            environment: ClientEnvironment::Tcp,
+            counts_as_sent: CountsAsSent::WhenWritten,
         }
     }
 }
 
 impl ProducerOptions {
-    /// Whether a record counts once it is written to the socket. A simulated network takes it at
-    /// once.
+    /// Whether a record counts once it is written to the socket.
     pub fn waits_for_socket(&self) -> bool {
-        self.acks == 0 && self.environment == ClientEnvironment::Tcp
+        self.acks == 0 && self.counts_as_sent == CountsAsSent::WhenWritten
     }
 }
 
@@ -285,9 +293,9 @@ impl Producer {
         }
     }
 
-    /// Sets what it runs on, before its first record.
-    pub fn set_environment(&mut self, environment: ClientEnvironment) {
-        self.options.environment = environment;
+    /// Sets [`ProducerOptions::counts_as_sent`], before its first record.
+    pub fn set_counts_as_sent(&mut self, counts_as_sent: CountsAsSent) {
+        self.options.counts_as_sent = counts_as_sent;
     }
 
     /// Adds a record, and returns the number for its [`DeliveryReport`].

@@ -11,6 +11,7 @@ use crate::world::{World, wall_time};
 use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::StartOffset;
+use kafkarium_client::producer::CountsAsSent;
 use kafkarium_command::predicate::{LossScope, RecordMetric};
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, Entrance,
@@ -134,7 +135,8 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
     }
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs, is_new_topic: bool) -> Reply {
-        let options = ProduceJobOptions::from_command(produce, Entrance::Language).simulated();
+        let mut options = ProduceJobOptions::from_command(produce, Entrance::Language);
+        options.producer.counts_as_sent = CountsAsSent::Immediately;
         let records = GeneratedRecords::new(produce, Entrance::Language);
         let mut job = ProduceJob::new(options, records, self.0.now());
         job.is_new_topic = is_new_topic;
@@ -350,7 +352,8 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
     world.command_ledger.start_workload(id, source.acks());
     // A wake-up costs little here, and lessons show single records.
     let tick = LOAD_INTERVAL.min(source.rate().interval());
-    let load = LoadProducer::new(name, source, count, id, tick, now).simulated();
+    let load = LoadProducer::new(name, source, count, id, tick, now)
+        .with_counts_as_sent(CountsAsSent::Immediately);
     add_client(world, SimClientRole::Command(SimWorkloadClient::Load(Box::new(load))));
 }
 
