@@ -268,9 +268,6 @@ impl Default for ShareGroupConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StreamsGroupConfig {
-    /// Whether a new cluster supports Streams groups (`streams.version`). Simulated ones do not, so
-    /// that existing seeds stay valid.
-    pub is_on: bool,
     /// The limits for a group's timeouts.
     pub bounds: GroupTimeoutBounds,
     /// `group.streams.heartbeat.interval.ms`.
@@ -290,7 +287,6 @@ pub struct StreamsGroupConfig {
 impl StreamsGroupConfig {
     fn for_timing(timing: Timing) -> StreamsGroupConfig {
         StreamsGroupConfig {
-            is_on: false,
             bounds: GroupTimeoutBounds::for_timing(timing),
             heartbeat_interval_ms: timing.pick(500, 5_000),
             session_timeout_ms: timing.pick(10_000, 45_000),
@@ -536,10 +532,9 @@ impl ClusterConfig {
 
 impl ClusterConfig {
     /// The defaults of brokers that serve other programs. They differ from those of the simulator,
-    /// whose clients and pinned runs need neither Streams groups nor a delay.
+    /// whose clients need no delay before the first rebalance.
     pub fn for_live_brokers(timing: Timing, cluster_id: &str, brokers: usize) -> ClusterConfig {
         let mut config = ClusterConfig::for_timing(timing, cluster_id, brokers);
-        config.streams.is_on = true;
         // kafka-python can lose its assignment if it has joined before it has the topic's metadata.
         config.group_initial_rebalance_delay_ms = timing.pick(300, 3_000);
         config

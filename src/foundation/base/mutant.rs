@@ -136,12 +136,9 @@ impl Mutant {
                 | Mutant::NoRollWithoutTimestamps
                 | Mutant::RecoveredSegmentHasNoAge
                 | Mutant::ExpiredProducersRecovered
-        ) || self.needs_fault_sequences()
-    }
-
-    /// Whether it shows only after one of the sequences of faults that the later idle seeds draw.
-    pub fn needs_fault_sequences(self) -> bool {
-        matches!(self, Mutant::HighWatermarkIgnoresElr | Mutant::WipedReplicaKeepsClaim)
+                | Mutant::HighWatermarkIgnoresElr
+                | Mutant::WipedReplicaKeepsClaim
+        )
     }
 }
 

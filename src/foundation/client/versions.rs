@@ -1,11 +1,11 @@
 //! Chooses the version of a request, for the TCP driver and the simulator alike, and translates
 //! requests and responses for it.
 //!
-//! Clients write their requests for newer brokers. Those take several groups or
-//! transactional ids in one request (FindCoordinator from version 4 on, KIP-699; OffsetFetch from 8
-//! on, KIP-709; LeaveGroup from 3 on, KIP-345), and topic ids (DeleteTopics from 6 on, KIP-516).
-//! Kafka 2.7 and Redpanda support only names. In turn, the response to a Fetch by topic id gets
-//! the name of its topic back.
+//! Clients write their requests for newer brokers. Those take several groups or transactional ids
+//! in one request (FindCoordinator from version 4 on, KIP-699; OffsetFetch from 8 on, KIP-709;
+//! LeaveGroup from 3 on, KIP-345), and topic ids (DeleteTopics from 6 on, KIP-516). Kafka 2.7 and
+//! Redpanda support only names. In turn, the response to a Fetch by topic id gets the name of its
+//! topic back.
 //!
 //! Not here: requests about several groups, which older versions cannot express.
 

@@ -1,6 +1,6 @@
 //! The clusters that a series runs on: Apache Kafka, and the simulator.
 
-use kafkarium_client::max_request_version;
+use kafkarium_client::versions::newest_version;
 use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -90,7 +90,7 @@ impl FailoverCluster for ApacheKafka {
         timeout: Duration,
     ) -> Option<Response> {
         let api = request.api();
-        let version = max_request_version(api);
+        let version = newest_version(&request);
         let header =
             RequestHeader { api, version, correlation_id: 0, client_id: None, client_host: None };
 

@@ -19,16 +19,13 @@ use std::sync::Arc;
 #[derive(Debug)]
 struct IdleFault {
     fault: SimFault,
-    /// Whether the disk of a fenced broker may be replaced while other faults last.
-    may_wipe_fenced: bool,
 }
 
-/// Schedules the plan of an idle seed. With `may_wipe_fenced`, the disk of a fenced broker may be
-/// replaced while other faults last.
-pub(crate) fn schedule(plan: &FaultPlan, world: &mut World, may_wipe_fenced: bool) {
+/// Schedules the plan of an idle seed. The disk of a fenced broker may be replaced while other
+/// faults last.
+pub(crate) fn schedule(plan: &FaultPlan, world: &mut World) {
     for &(at, fault) in &plan.faults {
-        world
-            .schedule(at, ScheduledSimEvent::Fault(Arc::new(IdleFault { fault, may_wipe_fenced })));
+        world.schedule(at, ScheduledSimEvent::Fault(Arc::new(IdleFault { fault })));
     }
 }
 
@@ -36,7 +33,6 @@ impl SimFaultInjector for IdleFault {
     fn inject(&self, world: &mut World) -> SimStepOutcome {
         let fault = &self.fault;
         if let SimFault::Wipe(broker) = *fault
-            && self.may_wipe_fenced
             && is_fenced_disk_redundant(world, broker)
         {
             // This permits no loss: the controller has to elect the other replica.

@@ -409,7 +409,7 @@ impl SimRun {
         idle::configure_cluster(&mut world);
 
         let mut run = SimRun::start(world);
-        let (idle, plan) = IdleRun::schedule(&mut run.world, options, plan);
+        let (idle, plan) = IdleRun::schedule(&mut run.world, plan);
         run.idle = Some(Box::new(idle));
         run.plan = plan;
         run.checkers.is_interactive = true;

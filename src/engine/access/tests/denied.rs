@@ -60,7 +60,6 @@ fn leaked_secrets<'a>(request: &Request, response: &Response, secrets: &[&'a str
 /// [`EXISTING_IDS`].
 pub(super) fn populated_cluster() -> Cluster {
     let mut cluster = secured_cluster(|config| {
-        config.streams.is_on = true;
         config.share.topic_num_partitions = 1;
         config.transaction_topic_num_partitions = 1;
     });

@@ -182,7 +182,7 @@ fn a_regular_expression_loses_a_topic_even_if_a_member_leaves_first() {
 
 #[test]
 fn a_topology_names_no_internal_or_invalid_topic() {
-    let mut cluster = secured_cluster(|config| config.streams.is_on = true);
+    let mut cluster = secured_cluster(|_| {});
     cluster.allow_only(&[(Read, Group, "billing")]);
     for user in ["ANONYMOUS", "app"] {
         cluster.connect_as(7, user);
@@ -216,7 +216,7 @@ fn a_topology_names_no_internal_or_invalid_topic() {
 
 #[test]
 fn a_streams_member_creates_its_topics_only_if_it_may_create_all() {
-    let mut cluster = secured_cluster(|config| config.streams.is_on = true);
+    let mut cluster = secured_cluster(|_| {});
     cluster.allow_only(&[
         (Read, Group, "billing"),
         (Describe, Topic, WILDCARD),

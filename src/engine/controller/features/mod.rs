@@ -61,8 +61,7 @@ const UNSAFE_DOWNGRADE: i8 = 3;
 /// `min.insync.replicas`: whether a replica stays eligible must not depend on one broker's file.
 pub(super) fn bootstrap_cluster(draft: &mut ControllerDecisionBuilder) {
     for feature in FEATURES {
-        let is_enabled = feature.name != STREAMS_VERSION || draft.config.streams.is_on;
-        if feature.initial > 0 && is_enabled {
+        if feature.initial > 0 {
             draft.push_record(MetadataRecord::Feature {
                 name: feature.name.to_owned(),
                 level: feature.initial,

@@ -30,9 +30,7 @@ fn update(cluster: &mut ControllerHarness, name: &str, level: i16, kind: i8) -> 
 fn a_new_cluster_has_its_features_and_its_minimum_of_in_sync_replicas() {
     let cluster = ControllerHarness::new(3);
     for feature in FEATURES {
-        // Simulated clusters begin without groups of Kafka Streams (`streams.is_on`).
-        let initial = if feature.name == STREAMS_VERSION { 0 } else { feature.initial };
-        assert_eq!(cluster.image().feature_level(feature.name), initial);
+        assert_eq!(cluster.image().feature_level(feature.name), feature.initial);
         assert!(feature.min <= feature.initial && feature.initial <= feature.max);
     }
     assert_eq!(

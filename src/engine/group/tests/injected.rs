@@ -76,7 +76,7 @@ fn an_unknown_member_is_removed_from_every_type_of_group() {
     for (join, failed) in
         [(&consumer, &consumer), (&consumer, &fetch), (&share, &share), (&streams, &streams)]
     {
-        let mut cluster = Cluster::with_config(|config| config.streams.is_on = true);
+        let mut cluster = Cluster::new();
         cluster.request(join.api().max_version(), join.clone());
         assert_eq!(cluster.broker().group_member_ids(GROUP), Some(vec!["a".into()]));
         cluster.fail_next(failed.api(), UnknownMemberId);

@@ -13,10 +13,6 @@ use kafkarium_protocol::messages::{
 const COUNTS: &str = "shop-counts-changelog";
 const BY_CITY: &str = "shop-city-repartition";
 
-fn cluster() -> Cluster {
-    Cluster::with_config(|config| config.streams.is_on = true)
-}
-
 /// Reads orders, repartitions them by city, and counts them: two subtopologies with a topic
 /// between.
 fn topology() -> Topology {
@@ -150,7 +146,7 @@ fn start_member(cluster: &mut Cluster) -> StreamsMember {
 
 #[test]
 fn internal_topics_are_created_before_tasks_are_assigned() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     start_member(&mut cluster);
     assert_eq!(state(&mut cluster), "Stable");
     let image = cluster.broker().metadata_image();
@@ -165,7 +161,7 @@ fn internal_topics_are_created_before_tasks_are_assigned() {
 
 #[test]
 fn tasks_move_to_a_new_member_when_they_are_revoked() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let mut first = start_member(&mut cluster);
     let mut second = StreamsMember::new("b");
     second.heartbeat(&mut cluster);
@@ -197,7 +193,7 @@ fn tasks_move_to_a_new_member_when_they_are_revoked() {
 
 #[test]
 fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let mut other = start_member(&mut cluster);
     let instance = |id| StreamsMember { instance: Some("billing-1"), ..StreamsMember::new(id) };
     let mut old = instance("old");
@@ -231,7 +227,6 @@ fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
 #[test]
 fn the_number_of_standby_tasks_follows_the_config() {
     let mut cluster = Cluster::with_config(|config| {
-        config.streams.is_on = true;
         config.streams.num_standby_replicas = 1;
     });
     let mut first = start_member(&mut cluster);
@@ -249,7 +244,6 @@ fn the_number_of_standby_tasks_follows_the_config() {
 #[test]
 fn a_new_group_waits_for_more_members() {
     let mut cluster = Cluster::with_config(|config| {
-        config.streams.is_on = true;
         config.streams.initial_rebalance_delay_ms = 500;
     });
     let mut first = StreamsMember::new("a");
@@ -279,7 +273,7 @@ fn a_new_group_waits_for_more_members() {
 /// leaves at once.
 #[test]
 fn a_member_that_leaves_can_shut_the_others_down() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let mut first = start_member(&mut cluster);
     let mut second = StreamsMember::new("b");
     second.heartbeat(&mut cluster);
@@ -297,7 +291,7 @@ fn a_member_that_leaves_can_shut_the_others_down() {
 
 #[test]
 fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let invalid = |change: &dyn Fn(&mut StreamsGroupHeartbeatRequest), cluster: &mut Cluster| {
         let mut request = StreamsMember::new("a").request();
         change(&mut request);
@@ -350,7 +344,7 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
 
 #[test]
 fn the_status_has_the_reason_why_internal_topics_are_not_created() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let mut member = StreamsMember::new("a");
     let changelog = |number| {
         TopicInfo::default()
@@ -391,7 +385,7 @@ fn commit(cluster: &mut Cluster, member: &str, epoch: i32, partition: i32) -> Er
 
 #[test]
 fn an_older_epoch_commits_for_the_tasks_that_the_member_has_had_since_then() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let mut first = start_member(&mut cluster);
     let old = first.epoch;
     StreamsMember::new("b").heartbeat(&mut cluster);
@@ -413,7 +407,7 @@ fn an_older_epoch_commits_for_the_tasks_that_the_member_has_had_since_then() {
 
 #[test]
 fn each_revocation_has_its_own_epoch_and_the_whole_rebalance_timeout() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let mut first = start_member(&mut cluster);
     let old = first.epoch;
     let all = first.request();
@@ -442,7 +436,7 @@ fn each_revocation_has_its_own_epoch_and_the_whole_rebalance_timeout() {
 
 #[test]
 fn a_topology_that_is_not_ready_is_described_and_its_subtopologies_have_no_order() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let mut members = ["a", "b"].map(StreamsMember::new);
     for member in &mut members {
         member.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing").into()];
@@ -462,7 +456,7 @@ fn a_topology_that_is_not_ready_is_described_and_its_subtopologies_have_no_order
 
 #[test]
 fn only_members_commit_and_the_group_is_listed_by_its_type() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let first = start_member(&mut cluster);
     assert_eq!(commit(&mut cluster, "a", first.epoch, 0), ErrorCode::None);
     assert_eq!(commit(&mut cluster, "a", first.epoch - 1, 0), ErrorCode::StaleMemberEpoch);
@@ -478,7 +472,7 @@ fn only_members_commit_and_the_group_is_listed_by_its_type() {
 /// A name belongs to one type of group.
 #[test]
 fn members_of_other_group_types_are_rejected() {
-    let mut cluster = cluster();
+    let mut cluster = Cluster::new();
     let mut first = start_member(&mut cluster);
     let join = |cluster: &mut Cluster, group: &str| {
         let beat = m::ShareGroupHeartbeatRequest::default()

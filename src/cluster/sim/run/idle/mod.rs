@@ -10,14 +10,13 @@
 mod actions;
 mod story;
 
-use super::{SimOptions, clients, mutants};
+use super::{SimOptions, clients};
 use crate::check::InvariantViolation;
 use crate::check::cluster_settles::{self, IsrJoinChecker, WriteJudge};
 use crate::check::nothing_overdue::OverdueWorkChecker;
 use crate::faults::{self, FaultPlan};
 use crate::world::{NodeCounts, ScheduledSimEvent, World};
 use actions::IdleAction;
-use kafkarium_base::mutant::Mutant;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
 use std::ops::RangeInclusive;
@@ -28,8 +27,6 @@ pub const IDLE_BROKER_COUNTS: RangeInclusive<u64> = 1..=9;
 /// The longest time of the story and the three stages, in virtual milliseconds.
 pub(super) const DURATION_MS_MAX: u64 = story::STORY_MS_MAX + 3 * (STAGE_MS_MAX + SETTLED_MS);
 
-/// The first seed whose story can have sequences of faults. Earlier seeds keep their runs.
-const FIRST_SEED_WITH_SEQUENCES: u64 = 10_000_000;
 /// How long the cluster may take to settle in each stage, in virtual milliseconds.
 const STAGE_MS_MAX: u64 = 20_000;
 /// How long it has to stay settled, in virtual milliseconds: longer than every timeout of the
@@ -105,21 +102,13 @@ pub(super) fn configure_cluster(world: &mut World) {
 impl IdleRun {
     /// Schedules the story of a cluster's seed, with the faults of `plan` if there is one. Returns
     /// the run and its faults.
-    pub(super) fn schedule(
-        world: &mut World,
-        options: SimOptions,
-        plan: Option<FaultPlan>,
-    ) -> (IdleRun, FaultPlan) {
-        // The search for a mutant tries only the first seeds.
-        let is_searched = options.seed <= mutants::SEEDS_MAX
-            && options.mutant.is_some_and(Mutant::needs_fault_sequences);
-        let has_sequences = options.seed >= FIRST_SEED_WITH_SEQUENCES || is_searched;
+    pub(super) fn schedule(world: &mut World, plan: Option<FaultPlan>) -> (IdleRun, FaultPlan) {
         let rng = Prng::new(world.seed()).fork("idle story");
-        let story = story::draw_story(rng, world.node_counts(), has_sequences);
+        let story = story::draw_story(rng, world.node_counts());
         clients::add_topic_creator(world, &story.topics);
 
         let plan = plan.unwrap_or(story.plan);
-        faults::idle::schedule(&plan, world, has_sequences);
+        faults::idle::schedule(&plan, world);
         for (at, action) in story.actions {
             world.schedule(at, ScheduledSimEvent::Fault(Arc::new(action)));
         }

@@ -96,8 +96,8 @@ struct StoryBuilder {
     next_producer_id: i64,
 }
 
-/// Draws the story for a cluster. With `has_sequences`, one step can be a sequence of faults.
-pub(super) fn draw_story(mut rng: Prng, counts: NodeCounts, has_sequences: bool) -> Story {
+/// Draws the story for a cluster. One step can be a sequence of faults.
+pub(super) fn draw_story(mut rng: Prng, counts: NodeCounts) -> Story {
     let brokers: Vec<BrokerId> = (1..=counts.brokers).map(BrokerId).collect();
     let replication_factor = brokers.len().min(*rng.choose(&[1, 2, 2, 3, 3, 3]).expect("a choice"));
     let mut builder = StoryBuilder {
@@ -108,7 +108,7 @@ pub(super) fn draw_story(mut rng: Prng, counts: NodeCounts, has_sequences: bool)
         has_timestamps: rng.chance(2, 3),
         has_coordinators: rng.chance(1, 3),
         may_destroy_data: replication_factor == 3,
-        may_add_sequence: has_sequences && replication_factor > 1,
+        may_add_sequence: replication_factor > 1,
         down: BTreeSet::new(),
         suspended: BTreeSet::new(),
         cuts: BTreeSet::new(),
