@@ -14,7 +14,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Lines of a lesson's block that are about its telling, and not the cluster's.
-const LESSON_DIRECTIVES: [&str; 3] = ["focus", "mark", "pace"];
+const LESSON_DIRECTIVES: [&str; 2] = ["focus", "pace"];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -213,12 +213,5 @@ impl LessonHost for SimTimeline {
 
 /// Whether two outputs are equal apart from trailing whitespace.
 pub fn is_same_output(output: &str, expected: &str) -> bool {
-    // A user's lesson may have a group's table from a version that wrote a slash before the
-    // partition.
-    let is_table = output.lines().any(|line| line.starts_with("PARTITION "));
-    let normalize = |line: &str| {
-        let line = line.trim_end();
-        if is_table { line.replacen('/', "-", 1) } else { line.to_owned() }
-    };
-    output.lines().map(normalize).eq(expected.lines().map(normalize))
+    output.lines().map(str::trim_end).eq(expected.lines().map(str::trim_end))
 }

@@ -262,8 +262,7 @@ impl SimLesson {
                 LessonScriptAction::Command(_)
                 | LessonScriptAction::LessonFocus(_)
                 | LessonScriptAction::ExpectBroken(_)
-                | LessonScriptAction::Pace(_)
-                | LessonScriptAction::Mark(_) => None,
+                | LessonScriptAction::Pace(_) => None,
             };
 
             self.line_started_at = timeline.now();

@@ -653,8 +653,6 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
             Ok(LessonScriptAction::ExpectBroken(rest["broken".len()..].trim().to_owned()))
         }
         "screenshot" => parse_screenshot(rest).map(LessonScriptAction::Screenshot),
-        "mark" if !rest.is_empty() => Ok(LessonScriptAction::Mark(rest.to_owned())),
-        "mark" => Err("`mark` needs a name".to_owned()),
         _ => return parse_command(text, verb, rest),
     };
     action.map_err(|reason| explain_pasted_text(text, &reason).unwrap_or(reason))

@@ -205,8 +205,6 @@ pub enum LessonScriptAction {
     Pace(u32),
     /// `focus partition orders-0`: the part of the console to look at.
     LessonFocus(LessonFocus),
-    /// `mark NAME`: a time to return to.
-    Mark(String),
     /// `expect broken RULE`: the first broken rule of the simulator has this name; empty: any name.
     ExpectBroken(String),
     /// `screenshot NAME [CAPTION]`: a slide, which `play --screenshots` writes.
