@@ -10,7 +10,6 @@ use crate::config::{ConnectionConfig, is_mutating_request};
 use crate::request_batch::{RequestBatch, RequestResult};
 use crate::zookeeper::needs_zookeeper;
 use crate::{TcpClientDriver, scram_users, wall_ms};
-use kafkarium_admin::retry::send_read;
 use kafkarium_admin::{AdminError, BrokerResults, TopicLookup, Transport, permissions};
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::metadata::ClientMetadataCache;

@@ -32,7 +32,7 @@ const DRAIN_TIMEOUT_MS: u64 = 800;
 #[derive(Debug, Clone)]
 pub struct ProduceJobOptions {
     topic: String,
-    producer: ProducerOptions,
+    pub producer: ProducerOptions,
     /// The time from one record to the next; `None`: as fast as possible.
     interval: Option<Duration>,
     /// The time for the whole job.
