@@ -316,15 +316,23 @@ impl SimDisk {
         seq: u64,
         is_synced: bool,
     ) -> Result<(), DiskFailureMode> {
-        match self.fault {
-            Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_step_batches(seq),
-            Some(fault) => return Err(fault),
-            None if is_synced && self.has_mutant(Mutant::SyncNotAwaited) => {
-                self.sync_up_to(seq.saturating_sub(1));
-                self.persist_up_to(seq);
-            }
-            None if is_synced => self.sync_written_dirs(seq),
-            None => self.persist_up_to(seq),
+        if self.fault.is_some() && self.has_mutant(Mutant::WriteErrorIgnored) {
+            self.drop_step_batches(seq);
+            return Ok(());
+        }
+        if let Some(fault) = self.fault {
+            return Err(fault);
+        }
+
+        if is_synced && self.has_mutant(Mutant::SyncNotAwaited) {
+            self.sync_up_to(seq.saturating_sub(1));
+            self.persist_up_to(seq);
+            return Ok(());
+        }
+        if is_synced {
+            self.sync_written_dirs(seq);
+        } else {
+            self.persist_up_to(seq);
         }
         Ok(())
     }
