@@ -14,6 +14,7 @@ use crate::controller::{
     ControllerDecisionResponse,
 };
 use crate::io::{Ctx, RequestToken};
+use crate::mutate::Mutate;
 use crate::observe::EventKind;
 use crate::quorum::Quorum;
 use kafkarium_base::config::ClusterConfig;
@@ -176,9 +177,8 @@ impl ActiveControllerDriver {
         // Even a decision without records may rest on earlier ones that are not committed, so its
         // response waits for the end of the log.
         let (Some(origin), Some(reply)) = (origin, decision.reply) else { return };
-        let responds_at_once =
-            decision.responds_at_once || cx.has_mutant(Mutant::ControllerAnswersBeforeCommit);
-        let required_end = if responds_at_once { 0 } else { quorum.log_end() };
+        let required_end = if decision.responds_at_once { 0 } else { quorum.log_end() };
+        let required_end = cx.mutate(Mutant::ControllerAnswersBeforeCommit, required_end, || 0);
         self.queue_reply(required_end, origin, reply);
     }
 

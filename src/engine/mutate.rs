@@ -8,7 +8,9 @@
 //! let is_behind = cx.mutate(Mutant::VoteForShorterLog, is_behind, || false);
 //! ```
 //!
-//! An early return under `if cx.has_mutant(…)` does the same for a whole step.
+//! An early return under `if cx.has_mutant(…)` does the same for a whole step, and so does a
+//! block under that condition that only adds a wrong step. The rule's own condition never names a
+//! mutant.
 
 use crate::io::Ctx;
 use kafkarium_base::config::ClusterConfig;

@@ -7,6 +7,7 @@ use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::txn::metadata::{EPOCH_BUMP_VERSION, TopicPartition};
 use crate::txn::responses::txn_error_for_version;
 use crate::txn::{
@@ -213,13 +214,11 @@ fn add_to_transaction(
     let is_added =
         txns.with_shard(cx, context, &requested.transactional_id, |shard, cx, context, id| {
             let state = shard.require_settled_state(id)?;
-            let is_trusted =
-                cx.has_mutant(Mutant::FencedEpochAccepted) && producer.id == state.producer_id;
-            let producer = if is_trusted {
-                ProducerIdAndEpoch { epoch: state.producer_epoch, ..producer }
-            } else {
-                producer
-            };
+            let producer = cx.mutate(Mutant::FencedEpochAccepted, producer, || {
+                let is_same_id = producer.id == state.producer_id;
+                let epoch = if is_same_id { state.producer_epoch } else { producer.epoch };
+                ProducerIdAndEpoch { epoch, ..producer }
+            });
 
             match state.add_partitions(producer, &partitions, client_version, cx.wall.0)? {
                 None => Ok(true),

@@ -5,6 +5,7 @@
 use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::txn::metadata::{EPOCH_BUMP_VERSION, EndTxnOutcome, EndTxnParams};
 use crate::txn::responses::end_txn_response;
 use crate::txn::{TransactionCoordinators, TxnWriteFollowUp};
@@ -38,13 +39,10 @@ impl TxnCoordinatorRequestHandler for EndTxnRequest {
         } else {
             txns.with_shard(cx, context, &request.transactional_id, |shard, cx, context, id| {
                 let state = shard.require_settled_state(id)?;
-                let with_current_epoch =
-                    EndTxnParams { producer_epoch: state.producer_epoch, ..end };
-                let end = if cx.has_mutant(Mutant::DelayedEndEndsNext) {
-                    with_current_epoch
-                } else {
-                    end
-                };
+                let end = cx.mutate(Mutant::DelayedEndEndsNext, end, || EndTxnParams {
+                    producer_epoch: state.producer_epoch,
+                    ..end
+                });
 
                 let decided = state.end_txn(end, cx.wall.0, &mut || context.producer_ids.next_id());
                 if decided == Err(ErrorCode::CoordinatorLoadInProgress) {

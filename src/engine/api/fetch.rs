@@ -15,6 +15,7 @@ use crate::api::list_offsets::is_valid_isolation_level;
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, FETCH_READ_TIME};
+use crate::mutate::Mutate;
 use crate::replica::partition::Replica;
 use crate::replica::session::{
     CachedFetchPartition, FETCH_TOPIC_IDS_VERSION, FetchContext, FetchParams, FetchPartitionSet,
@@ -309,7 +310,8 @@ impl ReplicaManager {
         let rights = Authorizer::for_client(env.image, env.config, params.client.as_deref());
         let is_denied =
             rights.is_some_and(|rights| !rights.allows_topic_read(&slot.topic_name, slot.topic_id));
-        if is_denied && !cx.has_mutant(Mutant::AclsNotAsked) {
+        let is_denied = cx.mutate(Mutant::AclsNotAsked, is_denied, || false);
+        if is_denied {
             return (failed(ErrorCode::TopicAuthorizationFailed), None);
         }
 
@@ -415,14 +417,13 @@ fn read_from_replica(
         return result;
     }
 
+    let readable_end = replica.readable_end(params.read_committed);
     let readable_end =
-        if cx.has_mutant(Mutant::FollowerServesBeyondHighWatermark) && !replica.is_leader() {
-            end
-        } else {
-            replica.readable_end(
-                params.read_committed && !cx.has_mutant(Mutant::StableBeyondOpenTransaction),
-            )
-        };
+        cx.mutate(Mutant::StableBeyondOpenTransaction, readable_end, || replica.high_watermark);
+    let readable_end = cx.mutate(Mutant::FollowerServesBeyondHighWatermark, readable_end, || {
+        if replica.is_leader() { readable_end } else { end }
+    });
+
     let max_bytes = budget.left.min(usize::try_from(slot.max_bytes).unwrap_or(0));
     if slot.offset >= readable_end || budget.is_spent() {
         return result;

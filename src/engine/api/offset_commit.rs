@@ -11,6 +11,7 @@ use crate::group::shard::{GroupShard, validate_commit};
 use crate::group::state::ClassicGroupState;
 use crate::group::{GroupCoordinators, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::{Ctx, RequestToken};
+use crate::mutate::Mutate;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -83,9 +84,8 @@ fn commit_offsets(
         partitions.iter().map(move |one| (topic, one.partition_index))
     });
     let checked = validate_commit(shard, group, committer, false, partitions);
-    if !cx.has_mutant(Mutant::OldGenerationCommits) {
-        checked?;
-    }
+    let checked = cx.mutate(Mutant::OldGenerationCommits, checked, || Ok(()));
+    checked?;
 
     // A commit restarts the member's session.
     shard.with_classic_group(cx, context, group, |group, at, _| {

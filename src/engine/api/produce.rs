@@ -15,6 +15,7 @@ use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::{Ctx, Effect};
 use crate::log::InvalidRecordError;
+use crate::mutate::Mutate;
 use crate::replica::append::{
     ACKS_LEADER, ACKS_NONE, ProduceAppendError, ProduceAppendResult, ProduceRequestFields,
 };
@@ -159,12 +160,16 @@ fn wait_for_acks(
     written: &ProduceAppendResult,
 ) -> Option<ParkedRequestPartition> {
     // A duplicate waits too: the first copy may not be replicated yet.
-    let skips_wait = written.is_duplicate && env.config.has_mutant(Mutant::DuplicateAckedAtOnce);
-    if acks == ACKS_NONE || skips_wait {
+    let must_wait = acks != ACKS_NONE;
+    let must_wait = env
+        .config
+        .mutate(Mutant::DuplicateAckedAtOnce, must_wait, || must_wait && !written.is_duplicate);
+    if !must_wait {
         return None;
     }
 
-    let is_leader_enough = acks == ACKS_LEADER || env.config.has_mutant(Mutant::AckBeforeIsr);
+    let is_leader_enough = acks == ACKS_LEADER;
+    let is_leader_enough = env.config.mutate(Mutant::AckBeforeIsr, is_leader_enough, || true);
     let wait_for = if is_leader_enough {
         PurgatoryCondition::Persisted
     } else {

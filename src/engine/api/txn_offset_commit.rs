@@ -10,6 +10,7 @@ use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::shard::{GroupShard, validate_commit};
 use crate::group::{self, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::replica::verification::{
     TxnVerificationRequest, TxnVerificationResults, VerificationGuard, is_enabled,
 };
@@ -141,9 +142,9 @@ fn commit_offsets(
         partitions.iter().map(move |one| (&**topic, one.partition_index))
     });
     let checked = validate_commit(shard, group, &committer, true, partitions);
-    if !cx.has_mutant(Mutant::OldGenerationCommitsInTransaction) {
-        checked?;
-    }
+    let checked = cx.mutate(Mutant::OldGenerationCommitsInTransaction, checked, || Ok(()));
+    checked?;
+
     if is_enabled(context.env) {
         context.replicas.check_offsets_verified(shard.id(), producer, guard)?;
     }

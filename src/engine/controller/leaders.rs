@@ -212,7 +212,8 @@ fn remove_unclean_broker_replicas(
     broker: BrokerId,
     is_wiped: bool,
 ) -> Option<PartitionId> {
-    let leaves_elr = !draft.config.has_mutant(Mutant::UncleanReplicaStaysEligible);
+    let leaves_elr = true;
+    let leaves_elr = draft.config.mutate(Mutant::UncleanReplicaStaysEligible, leaves_elr, || false);
     let leaves_last_in_sync = is_wiped && draft.has_elr();
     let leaves_last_in_sync =
         draft.config.mutate(Mutant::WipedReplicaKeepsClaim, leaves_last_in_sync, || false);

@@ -31,6 +31,7 @@ use crate::group::streams::record::StreamsGroupRecord;
 use crate::group::{ModernGroupKind, OFFSETS_TOPIC, offsets, responses};
 use crate::io::Ctx;
 use crate::log::is_commit_marker;
+use crate::mutate::Mutate;
 use crate::observe::{EventKind, FailoverDifference, GroupCoordinatorEvent};
 use crate::replica::append::BelowMinIsr;
 use crate::share::settings::share_group_config;
@@ -214,29 +215,24 @@ impl GroupShard {
                 cx.respond(token, response);
             }
 
-            let result = if outcome.records.is_empty() {
-                if outcome.waits_for_earlier
-                    && let Some(&(end, _)) = self.uncommitted.back()
-                {
-                    let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-                    self.partition.add_commit_follow_up(end, deadline, outcome.follow_ups);
-                    continue;
-                }
-                Ok(())
+            let awaited_end = if !outcome.records.is_empty() {
+                let appended_end =
+                    self.append(cx, context, outcome.records, outcome.producer).map(Some);
+                cx.mutate(Mutant::CommitAnsweredAtOnce, appended_end, || appended_end.and(Ok(None)))
+            } else if outcome.waits_for_earlier {
+                Ok(self.uncommitted.back().map(|&(end, _)| end))
             } else {
-                match self.append(cx, context, outcome.records, outcome.producer) {
-                    Ok(_) if cx.has_mutant(Mutant::CommitAnsweredAtOnce) => Ok(()),
-                    Ok(end) => {
-                        let deadline =
-                            cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-                        self.partition.add_commit_follow_up(end, deadline, outcome.follow_ups);
-                        continue;
-                    }
-                    Err(error) => Err(error),
-                }
+                Ok(None)
             };
 
+            if let Ok(Some(end)) = awaited_end {
+                let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
+                self.partition.add_commit_follow_up(end, deadline, outcome.follow_ups);
+                continue;
+            }
+
             // Nothing has to be committed, or the write has failed, so the follow-ups run at once.
+            let result = awaited_end.and(Ok(()));
             for after in outcome.follow_ups {
                 queue.push_back(self.run_follow_up(cx, context, after, result));
             }
@@ -259,29 +255,40 @@ impl GroupShard {
         let batches = build_batches(&records, producer, cx.wall.0, limit)?;
         let end = self.partition.append(cx, context, batches, BelowMinIsr::Append)?;
 
-        let in_transaction = |producer_id, end| GroupImageChange::InTransaction {
-            producer_id,
-            end,
-            records: records.clone(),
-        };
-        match producer {
-            Some(producer) => self.apply_uncommitted(end, in_transaction(producer.id, end)),
-            None if cx.has_mutant(Mutant::StagedOffsetWins)
-                && records.iter().all(is_offset_commit) =>
-            {
-                // Treats it as committed in a transaction of its own that is no later than any
-                // other.
-                self.apply_uncommitted(end, in_transaction(NO_PRODUCER, i64::MIN));
-                self.apply_uncommitted(
-                    end,
-                    GroupImageChange::TransactionEnded { producer_id: NO_PRODUCER, commits: true },
-                );
-            }
-            None => self.apply_uncommitted(end, GroupImageChange::Plain(records.clone())),
-        }
-
+        self.apply_appended(cx, end, records.clone(), producer);
         records.iter().for_each(|record| self.update_in_memory_groups(cx, context, record));
         Ok(end)
+    }
+
+    /// Applies records that end at `end` before they are committed. Those of a producer wait for
+    /// the end of its transaction.
+    fn apply_appended(
+        &mut self,
+        cx: &Ctx,
+        end: i64,
+        records: Vec<GroupRecord>,
+        producer: Option<ProducerIdAndEpoch>,
+    ) {
+        if cx.has_mutant(Mutant::StagedOffsetWins)
+            && producer.is_none()
+            && records.iter().all(is_offset_commit)
+        {
+            // Treats it as committed in a transaction of its own that is no later than any other.
+            let producer_id = NO_PRODUCER;
+            let staged = GroupImageChange::InTransaction { producer_id, end: i64::MIN, records };
+            let ended = GroupImageChange::TransactionEnded { producer_id, commits: true };
+            self.apply_uncommitted(end, staged);
+            self.apply_uncommitted(end, ended);
+            return;
+        }
+
+        let change = match producer {
+            Some(producer) => {
+                GroupImageChange::InTransaction { producer_id: producer.id, end, records }
+            }
+            None => GroupImageChange::Plain(records),
+        };
+        self.apply_uncommitted(end, change);
     }
 
     /// Creates or removes a group for an appended record.
@@ -387,7 +394,8 @@ impl GroupShard {
         }
 
         let end = appended?;
-        let commits = marker.commits || cx.has_mutant(Mutant::AbortedOffsetsCount);
+        let commits = marker.commits;
+        let commits = cx.mutate(Mutant::AbortedOffsetsCount, commits, || true);
         self.apply_uncommitted(
             end,
             GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits },

@@ -358,10 +358,7 @@ impl Quorum {
         }
 
         self.resume_voting();
-        self.election.voted_for = Some(candidate);
-        if !cx.has_mutant(Mutant::VoteNotPersisted) {
-            self.write_election_state(cx);
-        }
+        self.store_vote(cx, candidate);
         cx.emit(EventKind::Voted { epoch: request.epoch, candidate: candidate.broker });
 
         // A voter gives its candidate the time of an election.
@@ -374,6 +371,15 @@ impl Quorum {
             unattached.deadline = deadline;
         }
         None
+    }
+
+    /// Keeps the vote of this epoch, also across a restart.
+    fn store_vote(&mut self, cx: &mut Ctx, candidate: ReplicaKey) {
+        self.election.voted_for = Some(candidate);
+        if cx.has_mutant(Mutant::VoteNotPersisted) {
+            return;
+        }
+        self.write_election_state(cx);
     }
 
     /// The reason to refuse a vote (`EpochState.canGrantVote` of each role).

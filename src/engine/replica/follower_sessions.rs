@@ -539,9 +539,10 @@ impl ReplicaManager {
     /// theirs has too. A follower notifies its leader.
     pub(crate) fn notify_log_start(&mut self, cx: &Ctx, id: PartitionId) {
         let Some(leader) = self.partitions.get(&id).and_then(|replica| replica.as_leader()) else {
-            if !cx.has_mutant(Mutant::OwnStartNotTold) {
-                self.queue_log_start_report(id);
+            if cx.has_mutant(Mutant::OwnStartNotTold) {
+                return;
             }
+            self.queue_log_start_report(id);
             return;
         };
 

@@ -11,6 +11,7 @@ use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
@@ -262,8 +263,9 @@ impl ReplicaManager {
             let is_fetching = session.as_ref().is_some_and(|session| {
                 progress.has_fetched_lately(session.last_fetch_at, &context)
             });
-            let is_fetching = is_fetching
-                || MUTANTS_WITHOUT_FETCH_CHECK.iter().any(|mutant| cx.has_mutant(*mutant));
+            let is_fetching = MUTANTS_WITHOUT_FETCH_CHECK
+                .into_iter()
+                .fold(is_fetching, |right, mutant| cx.mutate(mutant, right, || true));
 
             if !is_fetching && let Some(session) = session {
                 session.check_isr_at_next_fetch(id);

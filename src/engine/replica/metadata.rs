@@ -368,9 +368,7 @@ impl ReplicaManager {
         replica.leader = Some(env.broker);
         replica.leader_epoch = state.leader_epoch;
 
-        if !cx.has_mutant(Mutant::NoEpochAtLeaderStart) {
-            replica.log.begin_epoch(cx, state.leader_epoch);
-        }
+        replica.log.begin_epoch(cx, state.leader_epoch);
 
         let log_end = replica.log.end_offset();
         let mut leader =

@@ -9,6 +9,7 @@
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::replica::append::BelowMinIsr;
 use crate::share::record::{ShareStateRecord, StoredShareState, merge_state_batches};
 use crate::share::snapshot::SharePartitionProgressSnapshot;
@@ -164,7 +165,9 @@ impl ShareCoordinatorShard {
             .replicas
             .leader_log_info(self.partition_id())
             .map_or(0, |log| log.high_watermark);
-        if high_watermark >= self.end || cx.has_mutant(Mutant::ShareStateAnsweredAtOnce) {
+        let is_committed = high_watermark >= self.end;
+        let is_committed = cx.mutate(Mutant::ShareStateAnsweredAtOnce, is_committed, || true);
+        if is_committed {
             self.ready.push(addressed);
         } else {
             let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);

@@ -10,6 +10,7 @@
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
 use crate::io::Ctx;
+use crate::mutate::Mutate;
 use crate::observe::{EventKind, FailoverDifference, TransactionEvent};
 use crate::replica::append::BelowMinIsr;
 use crate::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatus};
@@ -294,26 +295,23 @@ impl TxnCoordinatorShard {
         // A missing result counts as a failure, so that its marker is sent again.
         let results = results.iter().copied().chain(std::iter::repeat(ErrorCode::NetworkException));
         for (partition, result) in marker.partitions.iter().zip(results) {
-            match result {
-                // The partition has a later epoch of the producer, so the transaction has ended
-                // there.
-                ErrorCode::InvalidProducerEpoch
-                    if cx.has_mutant(Mutant::MarkerRepetitionRefused) =>
-                {
-                    markers.in_flight.remove(partition);
-                    markers.unsent.insert(partition.clone());
-                }
+            // With `INVALID_PRODUCER_EPOCH` the partition has a later epoch of the producer, so the
+            // transaction has ended there.
+            let has_ended = matches!(
+                result,
                 ErrorCode::None
-                | ErrorCode::UnsupportedForMessageFormat
-                | ErrorCode::InvalidProducerEpoch => {
-                    markers.in_flight.remove(partition);
-                }
-                // Also if there is a newer coordinator: this broker soon learns that, or becomes it
-                // again.
-                _ => {
-                    markers.in_flight.remove(partition);
-                    markers.unsent.insert(partition.clone());
-                }
+                    | ErrorCode::UnsupportedForMessageFormat
+                    | ErrorCode::InvalidProducerEpoch
+            );
+            let has_ended = cx.mutate(Mutant::MarkerRepetitionRefused, has_ended, || {
+                has_ended && result != ErrorCode::InvalidProducerEpoch
+            });
+
+            markers.in_flight.remove(partition);
+            // Also if there is a newer coordinator: this broker soon learns that, or becomes it
+            // again.
+            if !has_ended {
+                markers.unsent.insert(partition.clone());
             }
         }
 

@@ -276,15 +276,13 @@ fn has_new_disk(draft: &ControllerDecisionBuilder, request: &RegisterBrokerReque
     if let Some(existing) = draft.image.brokers.get(&request.broker) {
         return existing.directory != request.directory;
     }
-    if draft.config.has_mutant(Mutant::WipedReplicaKeepsClaim) {
-        return false;
-    }
     if !draft.has_elr() {
         return false;
     }
 
     let last_directory = draft.image.unregistered_directories.get(&request.broker);
-    last_directory.is_some_and(|directory| *directory != request.directory)
+    let is_new = last_directory.is_some_and(|directory| *directory != request.directory);
+    draft.config.mutate(Mutant::WipedReplicaKeepsClaim, is_new, || false)
 }
 
 /// Whether a broker with the same disk has kept all records: it names its last registration only

@@ -101,9 +101,10 @@ fn validate_alter_partition(
     {
         return Err(ErrorCode::NotController);
     }
-    if !draft.config.has_mutant(Mutant::StaleAlterPartition) {
-        require_current_leader(partition, from, item)?;
-    }
+
+    let checked = require_current_leader(partition, from, item);
+    let checked = draft.config.mutate(Mutant::StaleAlterPartition, checked, || Ok(()));
+    checked?;
 
     let includes_leader = item.new_isr.iter().any(|(member, _)| *member == from);
     if !is_valid_isr(&partition.replicas, &item.new_isr) || !includes_leader {

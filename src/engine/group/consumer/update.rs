@@ -18,6 +18,7 @@ use crate::group::consumer::record::{
 use crate::group::consumer::regex;
 use crate::group::image::metadata_hash;
 use crate::group::record::GroupRecord;
+use crate::mutate::Mutate;
 use kafkarium_base::acl::Operation;
 use kafkarium_base::config::{ClusterConfig, ServerSideAssignor};
 use kafkarium_base::mutant::Mutant;
@@ -327,9 +328,10 @@ impl<'a> ConsumerGroupUpdater<'a> {
     ) -> ConsumerMemberAssignment {
         let before = self.image.current_assignment(id);
         let target = self.image.target_assignment(id);
-        let gives_at_once = self.env.config.has_mutant(Mutant::AssignedBeforeRevoked);
-        let is_held =
-            |topic, number| self.image.partition_owner(topic, number).is_some() && !gives_at_once;
+        let is_held = |topic, number| {
+            let has_owner = self.image.partition_owner(topic, number).is_some();
+            self.env.config.mutate(Mutant::AssignedBeforeRevoked, has_owner, || false)
+        };
         let step = AssignmentReconciler {
             target_epoch: self.image.target_epoch(),
             target: &target,

@@ -11,6 +11,7 @@
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
 use crate::log::producer_state::{EndTxnMarker, PartlyAppliedTxnMarker, ProducerStateError};
+use crate::mutate::Mutate;
 use crate::observe::{EventKind, FailoverDifference};
 use kafkarium_base::config::{TimestampType, TopicConfig};
 use kafkarium_base::mutant::Mutant;
@@ -97,12 +98,14 @@ impl PartitionLog {
         }
 
         let uses_append_time = config.message_timestamp_type == TimestampType::LogAppendTime;
-        let trusts_client = cx.has_mutant(Mutant::SequenceNotCheckedAfterFailover)
-            && self.is_producer_new_in_epoch(&batches[0].header);
+        let checks_sequence = from_client;
+        let checks_sequence =
+            cx.mutate(Mutant::SequenceNotCheckedAfterFailover, checks_sequence, || {
+                checks_sequence && !self.is_producer_new_in_epoch(&batches[0].header)
+            });
+
         // A duplicate is looked for first, because its sequence numbers would be out of order.
-        if from_client
-            && !trusts_client
-            && let Some(original) = self.producers.find_duplicate(&batches[0].header)
+        if checks_sequence && let Some(original) = self.producers.find_duplicate(&batches[0].header)
         {
             // Kafka's snapshots of producers have only the last batch of each.
             if self.producers.has_batch_in(
@@ -120,10 +123,13 @@ impl PartitionLog {
             });
         }
 
-        let trusts_epoch = cx.has_mutant(Mutant::FencedEpochAccepted) && from_client;
-        if !trusts_epoch {
-            self.check_producers(&batches, from_client && !trusts_client)?;
-        }
+        let checked = self.check_producers(&batches, checks_sequence);
+        let checked = if from_client {
+            cx.mutate(Mutant::FencedEpochAccepted, checked, || Ok(()))
+        } else {
+            checked
+        };
+        checked?;
 
         self.configure(config);
         let first_offset = self.end_offset;
@@ -295,7 +301,8 @@ impl PartitionLog {
     /// Writes a batch at the end of the log.
     fn write_batch(&mut self, cx: &mut Ctx<'_>, batch: Batch) {
         let header = batch.header;
-        let wall_ms = if cx.has_mutant(Mutant::NoRollWithoutTimestamps) { 0 } else { cx.wall.0 };
+        let wall_ms = cx.wall.0;
+        let wall_ms = cx.mutate(Mutant::NoRollWithoutTimestamps, wall_ms, || 0);
         if self.segments.needs_roll(&header, wall_ms) {
             self.segments.roll(self.end_offset);
             // If all records of the closed segment are deleted, it must not decide when retention

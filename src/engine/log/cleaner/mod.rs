@@ -18,6 +18,7 @@ use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::partition_log::PartitionLog;
 use crate::log::producer_state::EndTxnMarker;
 use crate::log::transactions::AbortedTransaction;
+use crate::mutate::Mutate;
 use crate::observe::{CleanerStats, EventKind};
 use bytes::{Buf, Bytes};
 use kafkarium_base::config::TopicConfig;
@@ -88,8 +89,8 @@ pub struct CleaningPass {
     /// The remaining size of each segment in bytes, by its base offset.
     segments: BTreeMap<i64, u64>,
     stats: CleanerStats,
-    /// For a planted bug: keys with the same last byte are treated as equal.
-    keys_collide: bool,
+    /// The planted bug, if there is one.
+    mutant: Option<Mutant>,
     /// For a planted bug: the last marker of each producer.
     last_markers: Option<BTreeMap<i64, i64>>,
 }
@@ -207,15 +208,13 @@ impl PartitionLog {
         high_watermark: i64,
         config: &TopicConfig,
     ) -> CleaningPass {
-        let stable_end = if cx.has_mutant(Mutant::CompactionBeyondHighWatermark) {
-            self.end_offset
-        } else {
-            self.last_stable_offset(high_watermark)
-        };
+        let stable_end = self.last_stable_offset(high_watermark);
+        let stable_end =
+            cx.mutate(Mutant::CompactionBeyondHighWatermark, stable_end, || self.end_offset);
         let end = self.cleanable_end(cx.wall, stable_end, config);
 
         CleaningPass {
-            keys_collide: cx.has_mutant(Mutant::CompactionKeysCollide),
+            mutant: cx.mutant,
             last_markers: cx.has_mutant(Mutant::MarkersCompacted).then(BTreeMap::new),
             log: self.id,
             truncations: self.truncations,
@@ -523,7 +522,8 @@ impl CleaningPass {
 
     /// The part of a key that the offset map uses: all of it, without the planted bug.
     fn offset_map_key<'a>(&self, key: &'a [u8]) -> &'a [u8] {
-        if self.keys_collide { &key[key.len().saturating_sub(1)..] } else { key }
+        self.mutant
+            .mutate(Mutant::CompactionKeysCollide, key, || &key[key.len().saturating_sub(1)..])
     }
 
     /// Whether a record stays (`Cleaner.shouldRetainRecord`).

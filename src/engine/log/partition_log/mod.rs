@@ -14,6 +14,7 @@ use crate::log::producer_state::ProducerStateManager;
 use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use crate::log::transactions::AbortedTransaction;
+use crate::mutate::Mutate;
 use crate::observe::{EventKind, TruncationReason};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::log_summary::{DescribedProducerState, ProducerStateDetail};
@@ -215,6 +216,10 @@ impl PartitionLog {
     /// # Panics
     /// If the log has a later epoch.
     pub(crate) fn begin_epoch(&mut self, cx: &mut Ctx<'_>, epoch: i32) {
+        if cx.has_mutant(Mutant::NoEpochAtLeaderStart) {
+            return;
+        }
+
         assert!(
             self.last_epoch().is_none_or(|last| last <= epoch),
             "epoch {epoch} after {:?}",
@@ -239,8 +244,8 @@ impl PartitionLog {
     ) -> Result<bool, LogReadError> {
         if end_offset >= self.end_offset {
             // No record is removed, but epochs without records may be.
-            let epochs_changed = !cx.has_mutant(Mutant::EpochCacheNotTruncated)
-                && self.epochs.truncate_from_end(end_offset);
+            let end_offset = cx.mutate(Mutant::EpochCacheNotTruncated, end_offset, || i64::MAX);
+            let epochs_changed = self.epochs.truncate_from_end(end_offset);
             self.write_epochs(cx, epochs_changed);
             return Ok(false);
         }
@@ -257,6 +262,7 @@ impl PartitionLog {
         let retained = self.checkpoints.partition_point(|&offset| offset <= end_offset);
         // An older checkpoint may have producers that have expired since.
         let changes_producers = plan.had_producers || retained < self.checkpoints.len();
+        let changes_producers = cx.mutate(Mutant::ProducersNotRebuilt, changes_producers, || false);
         for offset in self.checkpoints.split_off(retained) {
             self.delete_checkpoint(cx, offset);
         }
@@ -276,7 +282,7 @@ impl PartitionLog {
         self.segments.truncate(end_offset, plan.bytes);
         self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_sub(plan.bytes);
         self.rebuild_time_index(cx)?;
-        if changes_producers && !cx.has_mutant(Mutant::ProducersNotRebuilt) {
+        if changes_producers {
             self.rebuild_producers(cx.log_reader())?;
         }
 
@@ -504,7 +510,8 @@ impl PartitionLog {
     /// no open transaction. A checkpoint keeps them from returning with the next recovery.
     pub(crate) fn expire_producers(&mut self, cx: &mut Ctx<'_>, expiration_ms: u64) {
         let has_expired = self.producers.expire(cx.wall, expiration_ms, self.end_offset);
-        if has_expired && !cx.has_mutant(Mutant::ExpiredProducersRecovered) {
+        let has_expired = cx.mutate(Mutant::ExpiredProducersRecovered, has_expired, || false);
+        if has_expired {
             self.write_checkpoint(cx);
         }
     }

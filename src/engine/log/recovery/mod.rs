@@ -127,14 +127,28 @@ impl PartitionLog {
     /// `ProducerStateManager.loadFromSnapshot`: not those that wrote after the checkpoint, which
     /// may be about to repeat a batch with old timestamps.
     pub(crate) fn complete_recovery(&mut self, cx: &mut Ctx<'_>, producer_expiration_ms: u64) {
-        let has_dated = !cx.has_mutant(Mutant::RecoveredSegmentHasNoAge)
-            && self.segments.date_recovered(cx.wall.0);
-        let has_expired = !cx.has_mutant(Mutant::ExpiredProducersRecovered)
-            && self.producers.expire(cx.wall, producer_expiration_ms, self.replayed_from);
+        let has_dated = self.date_recovered_segments(cx);
+        let has_expired = self.expire_recovered_producers(cx, producer_expiration_ms);
 
         if has_dated || has_expired {
             self.write_checkpoint(cx);
         }
+    }
+
+    /// Returns whether a segment had no age.
+    fn date_recovered_segments(&mut self, cx: &Ctx<'_>) -> bool {
+        if cx.has_mutant(Mutant::RecoveredSegmentHasNoAge) {
+            return false;
+        }
+        self.segments.date_recovered(cx.wall.0)
+    }
+
+    /// Returns whether a producer has expired.
+    fn expire_recovered_producers(&mut self, cx: &Ctx<'_>, expiration_ms: u64) -> bool {
+        if cx.has_mutant(Mutant::ExpiredProducersRecovered) {
+            return false;
+        }
+        self.producers.expire(cx.wall, expiration_ms, self.replayed_from)
     }
 
     /// Applies the headers of all batches from an offset on, as their appends did. Returns the
