@@ -2,9 +2,9 @@
 //! (on one broker at a time), the replicas and the APIs. It only routes inputs to these parts. A
 //! dedicated controller is the same machine, in which only the first two get input.
 //!
-//! Invariants: a request gets exactly one response. The metadata image only moves forward along the
-//! committed log. No response depends on a write that is not safe yet. There are no sockets,
-//! threads or files here.
+//! Invariants: a request gets exactly one response, unless it has acks=0 or its connection closes.
+//! The metadata image only moves forward along the committed log. No response acknowledges records
+//! that are not safe yet. There are no sockets, threads or files here.
 
 use crate::access::BrokerAccessControl;
 use crate::access::login::ANONYMOUS;

@@ -1,10 +1,10 @@
 //! The data that a broker's store has lost. When the store is opened, it writes a marker for each
 //! loss, with a reserved name. The engine repairs the loss, and then removes the marker.
 //!
-//! Invariants: a marker stays until its data was fetched from another replica, or until this broker
-//! leads with the rest because no other replica is left. Markers survive restarts, so a
-//! half-finished repair never counts as complete. A replica with a marker counts as incomplete for
-//! ISR, eligible leaders and votes.
+//! Invariants: a partition's marker stays until its data was fetched from another replica, until
+//! the replica is deleted, or until this broker leads with the rest because no other replica is
+//! left. Markers survive restarts, so a half-finished repair never counts as complete. A replica
+//! with a marker counts as incomplete for ISR, eligible leaders and votes.
 //!
 //! Not here: how a store detects a loss (`storage`), and single batches that turn out to be damaged
 //! when they are read ([`crate::io::LogReadError`]).

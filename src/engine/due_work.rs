@@ -1,8 +1,9 @@
 //! The work that Kafka's periodic checks would do on a broker now. This broker sets its timers on
 //! demand instead, and the simulator compares the two (`check/nothing_overdue.rs`).
 //!
-//! Invariant: the search visits all replicas and coordinators, and uses none of the timers and
-//! queues that select the broker's own work. It changes nothing, and no broker calls it.
+//! Invariant: the search visits all replicas and the coordinators of groups and transactions. It
+//! uses none of the timers and schedules that select the broker's own work. It changes nothing, and
+//! no broker calls it.
 
 use crate::broker::Broker;
 use kafkarium_base::time::{Instant, WallTime};

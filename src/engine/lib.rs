@@ -17,8 +17,8 @@
 //! `config.rs` is the configuration of a node. `testing.rs` and `test_cluster.rs` serve the tests.
 //!
 //! Invariant of the layer: the code here uses no tokio, redb, files, sockets, threads, wall clocks,
-//! random numbers of its own, order of a hash table, or floats. [`io::Ctx`] provides time, random
-//! numbers and reads. The host executes the returned [`io::Effect`]s.
+//! random numbers of its own, order of a hash table, or arithmetic with floats. [`io::Ctx`]
+//! provides time, random numbers and reads. The host executes the returned [`io::Effect`]s.
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 

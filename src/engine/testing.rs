@@ -1,7 +1,8 @@
 //! Tools for the engine's tests: a store in memory that follows the contract of [`LogStore`]
 //! exactly, and a harness that creates a [`Ctx`] for each step.
 //!
-//! Invariants: a write that breaks the contract panics at once. The store keeps every operation:
+//! Invariants: a write to a missing log, an append before the log end, a truncation or trim outside
+//! the log, and a rewrite of the last batch panic at once. The store keeps every operation:
 //! [`MemoryStore::from_ops`] returns the store after a power loss with any prefix of them.
 //!
 //! Not here: files, faults and memory limits, which the hosts' stores have.

@@ -12,9 +12,9 @@
 //! frees their files: overwriting a file takes less than half the time of filling a new one. In a
 //! long load synced segments leave the page cache, whose memory the next ones reuse.
 //!
-//! Invariants: segments are flushed and synced in the order of their writes. A sync that is due
-//! waits for one flush at most, however many segments wait for theirs. A sync for votes and
-//! metadata covers all of them, in any segment, and waits only for the records around them.
+//! Invariants: the flush's thread flushes and syncs segments in the order of their writes. A sync
+//! that is due waits for one flush at most, however many segments wait for theirs. A sync for votes
+//! and metadata covers all of them, in any segment, and waits only for the records around them.
 //!
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 

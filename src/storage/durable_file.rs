@@ -1,9 +1,10 @@
 //! Small important files: each is written completely or not at all, and exists twice with a
 //! checksum.
 //!
-//! Invariants: a file is synced before it gets its name, and its folder after that, so a power loss
-//! leaves no empty file. If the two copies differ, the newest one with a correct checksum counts.
-//! Files of format 1 have neither checksum nor copy, and are read as they are.
+//! Invariants: a file is synced before it gets its name, so a power loss leaves no empty file. Its
+//! folder is synced after that, except by [`replace_unsynced`]. If the two copies differ, the
+//! newest one with a correct checksum counts. Files of format 1 have neither checksum nor copy, and
+//! are read as they are.
 
 use crate::files::{self, DataFile, with_suffix};
 use serde::Serialize;

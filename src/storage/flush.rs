@@ -2,8 +2,9 @@
 //! that was appended and truncated in between is never written, and only the last version of a
 //! named value is.
 //!
-//! Invariants: the result equals that of applying the writes one by one (`tests.rs` compares both).
-//! The bounds follow the same rules as in the tail ([`LogOffsetBounds`]).
+//! Invariants: the result equals that of applying the writes one by one
+//! (`tests/slow/storage/mod.rs` compares both). The bounds follow the same rules as in the tail
+//! ([`LogOffsetBounds`]).
 //!
 //! Not here: the database (`redb/mod.rs`) and the thread (`flush_thread.rs`).
 

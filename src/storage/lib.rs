@@ -8,9 +8,10 @@
 //! store without files. The recovery at a start and the reserve of a full disk are here too.
 //!
 //! Invariants: persisted data survives every end of the process, and synced data every power
-//! failure. After a restart both are a prefix of what was written. The broker's thread never waits
-//! for a write. No other crate opens a store's files, and every change of a data folder goes
-//! through `files.rs`.
+//! failure. After a restart each log is a prefix of what was written to it, unless the disk has
+//! damaged it. While the broker runs, its thread waits for no sync, and only for small writes to
+//! the page cache (`disk.rs`). No other crate opens a store's files, and every change of a data
+//! folder goes through `files.rs`.
 //!
 //! Not here: what is written and why (the engine), and the active faults
 //! (`live/fault_injection.rs`).

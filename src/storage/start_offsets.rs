@@ -1,9 +1,11 @@
 //! The start offsets of logs, and deleted logs, so that deleted records in the journal are neither
 //! read back nor written to the database.
 //!
-//! Invariants: a new start counts only after its write is on the disk, so after a crash or a power
-//! loss no record is missing without a reason. It counts until the log is truncated below it or
-//! starts again. The start of a deleted log is beyond every offset.
+//! Invariants: a new start counts only after a sync that follows its write. A sync for votes can
+//! leave out the segment of that write, and the flush then stores the start with the deletion of
+//! the batches. So after a crash or a power loss no record is missing without a reason. A start
+//! counts until the log is truncated or starts again. The start of a deleted log is beyond every
+//! offset.
 
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use crate::tail::InMemoryLogTail;

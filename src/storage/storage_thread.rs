@@ -3,8 +3,8 @@
 //! saves two thread switches for a single record.
 //!
 //! Invariants: writes reach the journal in the order of their numbers. A segment is removed only
-//! when everything in it is in the database. After an error no write is journaled, flushed or
-//! acknowledged.
+//! when everything in it is in the database. After an error no write to the journal and no flush
+//! begins, but one that has begun can end.
 //!
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery/mod.rs`), reads (`disk.rs`).
 

@@ -7,8 +7,9 @@
 //! | during an exchange | SaslAuthenticate | the connection is closed |
 //! | logged in | all; SaslHandshake starts the next login (KIP-368) | |
 //!
-//! Invariants: a client that has to log in gets no other response before its login. Each failed
-//! login has one event.
+//! Invariants: a client that has to log in gets no other response before its login. Each login that
+//! is refused here has one event. A login that the client abandons, or that exceeds the host's time
+//! limit, has none.
 //!
 //! Deviation: for an invalid request during an exchange the connection is closed without a
 //! response.

@@ -7,7 +7,9 @@
 //! | the same with `tokenauth=true` | KIP-48: the name is a delegation token's id, the password its HMAC |
 //! | OAUTHBEARER | `oauthbearer.rs`, `jwt.rs` |
 //!
-//! Invariant: the message for a refused client does not reveal whether the user exists.
+//! Invariant: an unknown user and a wrong password get the same message. As in Kafka, SCRAM still
+//! reveals whether a user exists: only such a user gets a challenge, or the message about another
+//! authorization id.
 
 use crate::access::delegation::{DelegationTokens, token_credential};
 use crate::access::failure::{LoginError, RejectedClientLogin};

@@ -1,8 +1,8 @@
 //! DeleteRecords (key 21, versions 0 to 2): raises the log start offset of a partition.
 //!
-//! Invariant: no record at or above the high watermark is deleted. The response is sent when the
-//! log start offset of every in-sync replica has reached the requested one (KIP-107). Internal
-//! topics keep their records.
+//! Invariant: no record at or above the high watermark is deleted. The request succeeds when the
+//! log start offset of every in-sync replica has reached the requested one (KIP-107). As in Kafka,
+//! that offset may not be persisted yet. Internal topics keep their records.
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;

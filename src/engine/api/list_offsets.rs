@@ -2,8 +2,9 @@
 //! earliest, −3 with the largest timestamp, −4 earliest local, −5 latest tiered, −6 earliest
 //! pending upload).
 //!
-//! Invariant: a new leader returns an error until its high watermark has reached its epoch, so that
-//! offsets never decrease (KIP-207). There is no tiered storage: all records are local.
+//! Invariant: until its high watermark has reached its epoch, a new leader returns an error for the
+//! latest offset, and for a timestamp without a committed record. So offsets do not decrease after
+//! a clean election (KIP-207). There is no tiered storage: all records are local.
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;

@@ -1,10 +1,10 @@
 //! Produce (key 0, versions 3 to 13).
 //!
 //! Invariants: with acks=all a response without an error means that every in-sync replica has
-//! persisted the records, and that there were enough of them before and after (KIP-966: never below
-//! `min.insync.replicas`); with acks=1, that this broker has. A batch that the same idempotent
-//! producer has written before gets its first offset, and waits like a new one. `replica/append.rs`
-//! decides which batches are accepted.
+//! persisted the records, and that there were enough of them before and after (KIP-966:
+//! `min.insync.replicas`, or all replicas if there are fewer); with acks=1, that this broker has. A
+//! batch that repeats one of the last five of an idempotent producer gets its first offset, and
+//! waits like a new one. `replica/append.rs` decides which batches are accepted.
 //!
 //! Deviations from Kafka, besides those of `docs/reference/compatibility.md`: with acks=1 a request
 //! waits for the local disk regardless of its timeout. A batch that follows a batch of the same

@@ -3,7 +3,8 @@
 //! `KafkaConfigSchema`, `LogConfig`).
 //!
 //! Invariant: the same image and static configuration give the same value on the controller and on
-//! every broker, so the leader and the controller agree on `min.insync.replicas` (KIP-966).
+//! every broker, except where a broker has a dynamic value of its own. Such a value does not count
+//! for `min.insync.replicas`, so the leader and the controller agree on it (KIP-966).
 //!
 //! Not here: the definitions (`src/foundation/base/config_table.rs`), the static values
 //! (`src/foundation/base/static_config.rs`), which changes are allowed (`alter_configs`), and

@@ -7,9 +7,10 @@
 //!
 //! Invariants: after a sweep with any cause except [`BulkPartitionChangeCause::BrokerUnfenced`] and
 //! [`BulkPartitionChangeCause::Leaderless`] the brokers lead nothing and are in no ISR (without ELR
-//! they stay in an ISR that would be empty). A broker is fenced when it has left the last ISR, and
-//! counts as absent from the start. The next controller repeats an unfinished sweep, with the same
-//! cause or as [`BulkPartitionChangeCause::Leaderless`].
+//! they stay in an ISR that would be empty). A broker counts as absent from the start of such a
+//! sweep, and is fenced only when it has left the last ISR. The next controller repeats an
+//! unfinished sweep if its cause still holds, and always runs one for
+//! [`BulkPartitionChangeCause::Leaderless`].
 //!
 //! Not here: elections on request ([`super::elections`]).
 

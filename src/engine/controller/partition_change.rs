@@ -5,7 +5,8 @@
 //! Invariants of every result: the leader is in the ISR. ISR and ELR are disjoint and have only
 //! replicas. The ELR is empty unless the ISR is smaller than the effective `min.insync.replicas`.
 //! The partition epoch rises by one. The leader epoch rises by one exactly if the leader has
-//! changed or a replica was removed.
+//! changed or was elected from outside the ISR, a replica was removed, or a damaged replica
+//! restarts on a running broker.
 //!
 //! It does not decide what to change, and has no access to brokers and topics: the caller passes a
 //! predicate for possible leaders.

@@ -1,8 +1,8 @@
 //! The partitions of internal topics as coordinators see them: changes of the leader and of the
 //! high watermark, and reads of the whole log (Kafka's `CoordinatorLoader`).
 //!
-//! Invariant: records that a coordinator has appended count only when the high watermark has passed
-//! them.
+//! Invariant: records that a coordinator has appended are committed only when the high watermark
+//! has passed them. Reads for a coordinator that loads also return uncommitted records.
 //!
 //! The meaning of the records is unknown here. Appends are in `replica/append.rs`.
 

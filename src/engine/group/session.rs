@@ -2,8 +2,9 @@
 //! timeouts (Kafka's `classicGroupSync`, `classicGroupHeartbeat`, `classicGroupLeave` and the
 //! expirations).
 //!
-//! Invariant: an assignment is returned only when it is committed, so a later coordinator has the
-//! same one.
+//! Invariant: the coordinator that writes an assignment returns it only when it is committed, so a
+//! later coordinator has it too. A new coordinator returns the last assignment in its log without
+//! waiting for the high watermark.
 
 use crate::group::classic::{ClassicGroup, ClassicGroupTimer};
 use crate::group::member::WaitingGroupRequest;

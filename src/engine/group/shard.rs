@@ -2,9 +2,11 @@
 //! `GroupCoordinatorShard` and `CoordinatorRuntime`).
 //!
 //! Invariants:
-//! - A decision is appended first, and applied then. Only [`GroupShardImage::apply_record`] changes
-//!   the two images.
-//! - Responses contain only what the high watermark has passed.
+//! - A decision is appended first, and applied then. Only [`GroupShardImage::apply_change`] changes
+//!   the two images. The members and the rebalance of a classic group change in memory first.
+//! - A write succeeds only when the high watermark has passed it. Responses take offsets and the
+//!   state of consumer, share and Streams groups only from committed records. Errors, and responses
+//!   about the members of a classic group, can depend on uncommitted state.
 //! - A write can be committed after its timeout. Then the images have it, as in every later
 //!   coordinator.
 

@@ -3,7 +3,8 @@
 //!
 //! Invariants: `start_offset <= persisted_end <= end_offset`. The epoch cache has every epoch in
 //! the log's batches. The state that is rebuilt from the store (a checkpoint and the batch headers
-//! after it) equals the state of a running broker.
+//! after it) has the offsets, the epochs of records, and the producers of a running broker.
+//! Producers can differ after an expiry, and after the loss of a batch or a checkpoint.
 //!
 //! Not here: high watermark, ISR and leadership (`replica/`), coordinators of transactions
 //! (`txn/`).

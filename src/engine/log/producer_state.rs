@@ -2,9 +2,10 @@
 //! `ProducerStateEntry`, `ProducerAppendInfo`): the last five batches of each, so that a repeated
 //! batch is stored once, and its open transaction.
 //!
-//! Invariants: the state depends only on the batches in the log (and on expiry), so followers,
-//! rebuilt logs and the leader have the same state. A producer with an open transaction is never
-//! removed.
+//! Invariants: the state depends only on the batches that were appended, and on expiry. So replicas
+//! that have appended the same batches have the same state. It outlasts deleted batches, so a
+//! replica that has never had them can know fewer producers. A producer with an open transaction
+//! never expires.
 //!
 //! Not here: whether a producer may write (`txn/`), and the records in batches, except those of
 //! markers.

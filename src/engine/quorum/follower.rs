@@ -1,8 +1,9 @@
 //! Follower, and observer if it does not vote: fetches the leader's log, truncates its own where
 //! they diverge, and learns the high watermark.
 //!
-//! Invariants: one Fetch at a time, and only when the whole log is synced, because the position in
-//! the request acknowledges it. The high watermark only rises, and nothing below it is truncated.
+//! Invariants: only the latest request's response changes the log. A Fetch is sent only when the
+//! whole log is synced, because the position in the request acknowledges it. No response lowers the
+//! high watermark or truncates below it. Only a damaged log does (`recovering_voter.rs`).
 //!
 //! After the fetch timeout without a response a voter starts an election, and an observer looks for
 //! the leader. The timeout does not run while the broker waits for its own disk, because a slow

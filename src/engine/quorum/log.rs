@@ -1,10 +1,10 @@
 //! The metadata log of one broker: the batches in the store's [`LogId::METADATA`], their leader
 //! epochs, and the synced end.
 //!
-//! Invariants: epochs and their first offsets rise together. `start <= persisted_end <= end`. A log
-//! that starts at the end of a snapshot knows the epoch of the last record in that snapshot. A
-//! broker that is or may become a voter syncs every write, because a Fetch from the end of the log
-//! tells the leader that everything before it survives a power loss.
+//! Invariants: epochs rise, and their first offsets never fall. `start <= persisted_end <= end`. A
+//! log that starts at the end of a snapshot knows the epoch of the last record in that snapshot. A
+//! broker that is or may become a voter syncs every change of its records, because a Fetch from the
+//! end of the log tells the leader that everything before it survives a power loss.
 //!
 //! The metadata log has no producers, transactions, retention and timestamps, so it is no log of a
 //! partition. The roles, not this module, check what a leader sends.

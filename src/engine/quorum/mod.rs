@@ -11,7 +11,8 @@
 //!   candidate in it again.
 //! - A leader commits only with an entry of its own epoch, and only entries that a majority of
 //!   voters has on the disk.
-//! - Entries below the high watermark are never truncated.
+//! - Entries below the high watermark are truncated only from a damaged batch on. Then the broker
+//!   recovers as `recovering_voter.rs` describes.
 //! - There is no polling: [`Quorum::next_wake`] returns the next time that something is due, with
 //!   the reason.
 //!

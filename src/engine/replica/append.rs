@@ -1,9 +1,10 @@
 //! Appends to the partitions that this broker leads: records of clients, and of its own
 //! coordinators (Kafka's `ReplicaManager.appendRecords` and `Partition.appendRecordsToLeader`).
 //!
-//! Invariants: only a leader appends, and with acks=all or for a coordinator only if enough
-//! replicas are in sync. A batch in a client's transaction needs the confirmation of its
-//! coordinator (`verification.rs`). The log validates batches (`log/append/validation/mod.rs`).
+//! Invariants: only a leader appends, and with acks=all or [`BelowMinIsr::Refuse`] only if enough
+//! replicas are in sync. The first batch of a client's transaction needs the confirmation of its
+//! coordinator, unless verification is disabled (`verification.rs`). The log validates batches
+//! (`log/append/validation/mod.rs`).
 
 use super::verification::{self, VerificationGuard, to_produce_error};
 use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};

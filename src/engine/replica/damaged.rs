@@ -2,9 +2,10 @@
 //! that turn out to be damaged when they are read.
 //!
 //! Invariants: a loss is recorded in the store before anything else, and its marker stays until the
-//! replica is in sync again, or leads because no other replica is left. A damaged replica truncates
-//! nothing before the metadata shows that it is out of ISR and ELR. A new leader epoch invalidates
-//! its former positions. A damaged replica that does not lead answers no client.
+//! replica is in sync again, is deleted, or leads because no other replica is left. A damaged
+//! replica does not drop the readable records after the damage before the metadata shows that it is
+//! out of ISR and ELR, unless they diverge from the leader's. A new leader epoch invalidates its
+//! former positions. A damaged replica that does not lead answers no client.
 //!
 //! Not here: the choice of another leader (`controller/last_resort.rs`), and the metadata log
 //! (`quorum/recovering_voter.rs`).

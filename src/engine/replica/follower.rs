@@ -4,7 +4,7 @@
 //! Invariants:
 //! - A fetch position is persisted. While records of a response are not persisted yet, the session
 //!   pauses, so no record is requested twice.
-//! - Every position has the epoch of the last record, from the log itself (KAFKA-15510). A log that
+//! - Every position has the latest leader epoch, from the log itself (KAFKA-15510). A log that
 //!   diverges from the leader's is truncated before anything is appended (KIP-595).
 //! - A response counts only for the position and leader epoch of its request. Responses arrive in
 //!   the order of their requests.

@@ -3,8 +3,8 @@
 //! has one change in flight.
 //!
 //! Invariants: a replica counts as in sync from the moment when it is proposed, and until its
-//! removal is decided. A proposal stays until the controller's response or newer metadata replaces
-//! it, because a lost response may have been a success.
+//! removal is decided. A proposal that was sent stays until the controller's response or newer
+//! metadata replaces it, because a lost response may have been a success.
 
 use super::leader::ProposedIsrMember;
 use super::partition::ReplicaRoleState;

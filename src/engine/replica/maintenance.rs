@@ -2,8 +2,10 @@
 //! compaction.
 //!
 //! Invariants: a change of a log, its high watermark or its settings marks it, and a round handles
-//! only marked logs and those whose time has come, so idle partitions cost nothing. A step handles
-//! a limited number of them.
+//! only marked logs and those whose time has come, so idle partitions without producers cost
+//! nothing. A step applies retention to a limited number of logs, and the same holds for regular
+//! checkpoints. The expiry of producers visits all logs with producers in one step, and the memory
+//! limit visits all logs.
 
 use super::partition::{LogCleanupDeadlines, Replica, RetentionDeadline};
 use super::timers::ReplicaManagerTimer;

@@ -2,9 +2,9 @@
 //! followers (Kafka's `ReplicaManager.applyDelta`, `Partition.makeLeader` and `makeFollower`).
 //!
 //! Invariants: epochs only rise. A new leader adds its epoch to the log, also without records
-//! (KAFKA-7415), keeps its own high watermark, and never truncates its log to it (KIP-101). A log
-//! is deleted only by metadata that includes this broker's present registration. A step changes a
-//! limited number of partitions.
+//! (KAFKA-7415), keeps its own high watermark, and never truncates its log to it (KIP-101). A
+//! replica is deleted only by metadata that includes this broker's present registration. A step
+//! changes a limited number of partitions.
 
 use super::leader::PartitionLeaderState;
 use super::partition::{Replica, ReplicaRoleState};

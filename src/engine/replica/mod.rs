@@ -4,11 +4,13 @@
 //! Invariants:
 //! - After a restart, the broker uses its logs only when it has applied metadata that contains its
 //!   new registration. Older metadata can name leaders, ISRs and replicas that no longer exist.
-//! - The high watermark, a follower's fetch position and every response that guarantees something
+//! - A leader's high watermark, a follower's fetch position and every acknowledgement of records
 //!   use persisted offsets.
 //! - A step costs as much as it changes: sets of touched partitions and of timers select the work,
-//!   never a scan of all partitions (`replica_map.rs` counts). Only when a broker joins or leaves,
-//!   all partitions are scanned, and processed in portions.
+//!   never a scan of all partitions (`replica_map.rs` counts). Only rare events scan all
+//!   partitions. After a start, a snapshot, or a change of a broker or of its settings, they are
+//!   processed in portions. A damaged read, an evicted fetch session and an exceeded memory limit
+//!   take one step.
 //!
 //! Not here: the choice of leaders and ISRs (the controller decides), and the records (in the
 //! logs).

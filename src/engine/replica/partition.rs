@@ -1,8 +1,8 @@
 //! One replica: its log, its role, and the metadata that was applied to it.
 //!
-//! Invariants: `log start <= high watermark <= log end`. The high watermark decreases only with a
-//! truncation below it. The leader epoch never decreases. Decisions are in `leader.rs` and `isr.rs`
-//! for leaders, and in `follower.rs` for followers.
+//! Invariants: `log start <= high watermark <= log end`. While the broker runs, the high watermark
+//! decreases only with a truncation below it. The leader epoch never decreases. Decisions are in
+//! `leader.rs` and `isr.rs` for leaders, and in `follower.rs` for followers.
 
 use super::NO_LEADER_EPOCH;
 use super::leader::PartitionLeaderState;

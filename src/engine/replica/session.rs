@@ -1,9 +1,9 @@
 //! Fetches of consumers: sessions, so that a request need not name every partition (KIP-227;
 //! Kafka's `FetchSession`), and requests that wait for records (`DelayedFetch`).
 //!
-//! Invariants: a partition in a session is marked when it may have new data, and only marked ones
-//! are read. Every change of a partition marks its sessions, so no readable record is missed.
-//! `api/fetch.rs` creates the responses.
+//! Invariants: a partition in a session is marked when it may have new data, and an incremental
+//! fetch reads only marked ones, unless it has an injected error. Every change of a partition marks
+//! its sessions, so no readable record is missed. `api/fetch.rs` creates the responses.
 //!
 //! Deviation from Kafka: a client with limited access can use or close only the sessions of its own
 //! principal.

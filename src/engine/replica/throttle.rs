@@ -1,9 +1,10 @@
 //! Limits the bytes per second that a leader sends to replicas that are not in sync, while
 //! partitions move (KIP-73).
 //!
-//! Invariants: in-sync replicas are never throttled, so no write waits for a move. A batch is never
-//! split, and a longer pause follows if it exceeds the limit. The rate applies to all partitions of
-//! the broker together. Raising or removing a throttle ends the pause.
+//! Invariants: in-sync replicas are never throttled. As in Kafka, a write can still wait for a
+//! throttled replica that keeps up and may join the ISR. A batch is never split, and a longer pause
+//! follows if it exceeds the limit. The rate applies to all partitions of the broker together.
+//! Raising or removing a throttle ends the pause.
 //!
 //! Not here: the limit of what a follower receives (`follower_throttle.rs`).
 

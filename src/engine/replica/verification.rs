@@ -2,9 +2,9 @@
 //! to their coordinator and the first record (KIP-890; Kafka's `VerificationGuard` and
 //! `VerificationStateEntry`).
 //!
-//! Invariant: the first record of a transaction is accepted only with the guard that was created
-//! before the request to its coordinator. A marker in between ends the guard, so no record can
-//! follow the marker of its own transaction.
+//! Invariant: with `transaction.partition.verification.enable`, the first record of a transaction
+//! is accepted only with the guard that was created before the request to its coordinator. A marker
+//! in between ends the guard, so no record can follow the marker of its own transaction.
 //!
 //! Guards are not stored: a leader that dies has sent no response yet.
 

@@ -10,8 +10,9 @@
 //! - `state_client`, `state_operations`: leaders, group coordinators and administrators send
 //!   requests to these coordinators.
 //!
-//! Invariants: an acknowledgement gets its response when its coordinator has it committed. A leader
-//! in an older epoch, or one that knows an older state, cannot write.
+//! Invariants: an acknowledgement that changes the state of a record succeeds only when its
+//! coordinator has committed it. The renewal of a lock is not stored. A leader in an older epoch,
+//! or one that knows an older state, cannot write.
 
 pub(crate) mod fetch;
 pub(crate) mod in_flight;

@@ -1,10 +1,10 @@
 //! The coordinator of one partition of `__share_group_state`, on the broker that leads it (Kafka's
 //! `ShareCoordinatorShard`).
 //!
-//! Invariants: a decision is appended first, and applied then. A response is sent when everything
-//! that it depends on is committed, including the writes of an earlier coordinator. The epochs of a
-//! share partition only rise. A partition has no state unless the metadata of its coordinator had
-//! the partition when the state began.
+//! Invariants: a decision is appended first, and applied then. A successful response is sent only
+//! when everything that it depends on is committed, including the writes of an earlier coordinator.
+//! The epochs of a share partition only rise, until its state is deleted. A partition has no state
+//! unless the metadata of its coordinator had the partition when the state began.
 
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};

@@ -1,7 +1,8 @@
 //! Metrics that clients push to the broker (KIP-714; `ClientMetricsManager`): subscriptions, and
 //! checks of pushes.
 //!
-//! Invariants: at most `INSTANCES_MAX` clients are known; a push that is refused is not read.
+//! Invariants: at most `INSTANCES_MAX` clients are known. The metrics of a push are decoded here
+//! only after all other checks. The observer decodes them itself, also those of a refused push.
 //!
 //! Deviations from Kafka: after UNKNOWN_SUBSCRIPTION_ID a client may ask again at once, as KIP-714
 //! has it; patterns about `client_source_port` match no client.

@@ -3,7 +3,8 @@
 //!
 //! Invariants:
 //! - A decision is appended, and counts when the high watermark has passed it. Until then other
-//!   requests for the same transactional id get CONCURRENT_TRANSACTIONS.
+//!   requests that change the same transactional id get CONCURRENT_TRANSACTIONS. Verifications and
+//!   descriptions use the committed state.
 //! - Markers are sent only when the end of a transaction is committed, and it is complete only when
 //!   all are written. A new coordinator continues from the state in the log.
 

@@ -1,11 +1,12 @@
 //! The checks of a leader before the first records (or offsets) of a transaction: whether the
 //! coordinator has added the partition to it, or, for clients with version 2, a request to add it
 //! (KIP-890; Kafka's `AddPartitionsToTxnManager`). Meanwhile the request waits here, and so do
-//! later ones of the same connection. `api/verification.rs` sends the checks.
+//! later Produce and TxnOffsetCommit requests of the same connection. `api/verification.rs` sends
+//! the checks.
 //!
 //! Invariants: an append after the response uses the guard that was created before the (last)
-//! request, so a marker in between is noticed. The requests of a connection are executed in their
-//! order.
+//! request, so a marker in between is noticed. The Produce and TxnOffsetCommit requests of a
+//! connection are executed in their order.
 
 use crate::api::request_context::RequestContext;
 use crate::replica::verification::TxnVerificationRequest;

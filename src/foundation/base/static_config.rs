@@ -1,8 +1,8 @@
 //! The static configuration by Kafka's names: `--set KEY=VALUE` writes it, and DescribeConfigs
 //! reads it. Some names have a typed field in [`ClusterConfig`]; the others are stored as text.
 //!
-//! Invariant: every accepted value is valid by the table, and is read as it was set (numbers in
-//! their plain form).
+//! Invariant: every accepted value is valid by the table, and is read with the meaning that it was
+//! set with. A typed field returns it in its plain form, and a secret is hidden.
 //!
 //! Not here: values of a single broker (its id, address, rack), which the cluster assigns.
 

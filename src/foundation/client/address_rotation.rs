@@ -1,9 +1,9 @@
 //! Chooses a broker for requests that any broker can answer: the first address until its connection
 //! ends, then the next one.
 //!
-//! Invariants: a broker that answers is used again, because the best address may come first in the
-//! list. Each request moves on by at most one address, so connections that end in a regular rhythm
-//! do not always lead to the same broker.
+//! Invariants: an address is used again until any connection ends or a request to it fails, because
+//! the best address may come first in the list. Each request moves on by at most one address, so
+//! connections that end in a regular rhythm do not always lead to the same broker.
 //!
 //! Not here: the addresses and the connections. `net/driver.rs` has those over TCP,
 //! `cluster/sim/clients/connections.rs` the simulated ones.

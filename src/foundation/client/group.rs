@@ -3,8 +3,9 @@
 //!
 //! Invariants: a record is returned only while its partition is assigned. A commit never exceeds
 //! the records that the caller has reported as processed ([`GroupConsumer::mark_processed`]), so a
-//! record can be read twice but is never skipped. A start position without a committed offset is
-//! committed too, so that the next member starts there as well.
+//! record can be read twice. It is skipped only by a reset of the position, or with an error if its
+//! batch cannot be decoded. A start position without a committed offset is committed too, so that
+//! the next member starts there as well.
 //!
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 

@@ -7,8 +7,8 @@
 //! | SCRAM-SHA-256, SCRAM-SHA-512 | RFC 5802, RFC 7677; like Kafka's clients without SASLprep |
 //! | OAUTHBEARER | RFC 7628, with Kafka's extensions (KIP-342) |
 //!
-//! Invariants: the client refuses a server that does not prove that it knows the password. No
-//! output contains a secret.
+//! Invariants: with SCRAM the client refuses a server that does not prove that it knows the
+//! password. No error and no debug output contains a secret.
 //!
 //! Not here: Kafka's requests (`login`), the source of passwords and tokens, and randomness: the
 //! caller provides the nonce.

@@ -1,9 +1,9 @@
 //! Requests and responses as closed enums, and their encoding: decoding by key and version,
 //! encoding into pieces.
 //!
-//! Invariant: `kafka-protocol` only decodes bytes that were checked first, because it does not
-//! limit the number of elements. An unsupported API or version is refused here, with the reason for
-//! the connection.
+//! Invariant: `kafka-protocol` decodes bytes from a connection only after they were checked,
+//! because it does not limit the number of elements. An unsupported API or version is refused here,
+//! with the reason for the connection.
 
 use crate::api::{ApiKey, for_each_admin_api, for_each_api};
 use crate::fetch::{self, ClientFetchResponse};

@@ -1,6 +1,6 @@
 //! The messages between the members of a classic group: subscriptions and owned partitions, and the
 //! assignment by the group's leader (`ConsumerProtocolSubscription`, `ConsumerProtocolAssignment`).
-//! The coordinator passes them on unread.
+//! The coordinator passes them on unchanged in a classic group.
 //!
 //! Invariants: they are written in the newest version, 3, whose additional fields older clients
 //! skip, and read in any version, with missing fields empty. A length that exceeds the input

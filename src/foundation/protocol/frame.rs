@@ -1,8 +1,9 @@
 //! Splits a stream of bytes into frames: four bytes of length, then as many bytes.
 //!
-//! Invariants: an invalid length is refused before any allocation. An incomplete frame uses at most
-//! twice the received bytes (and [`READ_AHEAD_BYTES`]), unless the caller has a budget for it. It
-//! reads no socket, and does not depend on the content of frames.
+//! Invariants: an invalid length is refused before any allocation. For an incomplete frame the
+//! splitter requests at most as many bytes as have arrived, or [`READ_AHEAD_BYTES`], unless the
+//! caller has a budget for it. The splitter reads no socket, and does not depend on the content of
+//! frames.
 //!
 //! No library is used, because the usual codecs allocate the length that a frame claims.
 

@@ -1,9 +1,10 @@
 //! The metrics that clients push to a broker (KIP-714): OTLP metrics in Protobuf, of which a few
 //! are read.
 //!
-//! Invariants: invalid bytes cause an error, never a panic. The time is proportional to the input,
-//! and memory is used only for known metrics. Times become microseconds and ratios millionths,
-//! because clients send floating-point numbers, and the engine uses none.
+//! Invariants: invalid bytes cause an error, never a panic. The time is proportional to the
+//! decompressed input. Beside that input, memory is used only for known metrics. Times become
+//! microseconds and ratios millionths, because clients send floating-point numbers, and the engine
+//! uses none.
 //!
 //! The fields are read by hand. The messages of `prost` would hold every metric of a push in
 //! memory, and its reader of single fields is not a documented interface. Besides, the page in a

@@ -1,8 +1,8 @@
 //! Keeps text of clients from acting as a command: on a terminal, and in a spreadsheet.
 //!
-//! Invariants: all output goes through [`sanitized_stdout`], [`sanitized_stderr`] or
-//! [`escape_controls`] (`tests/slow/tidy.rs` checks it). A terminal gets no control character but
-//! line feed and tab from them. Pipes and files get the bytes unchanged.
+//! Invariants: all output but that of the console and of `kit` goes through [`sanitized_stdout`],
+//! [`sanitized_stderr`] or [`escape_controls`] (`tests/slow/tidy.rs` checks it). A terminal gets no
+//! control character but line feed and tab from them. Pipes and files get the bytes unchanged.
 //!
 //! Not here: the screens of the console, whose buffer drops control characters.
 

@@ -1,6 +1,6 @@
 //! Saved queries: a file `NAME.sql` for each in the user's configuration folder.
 //!
-//! Invariant: a file is replaced as a whole, and only if the same name is saved again.
+//! Invariant: a file changes only if the same name is saved again, and only through `replace_file`.
 
 use crate::{FileSizeLimit, read_utf8_file, replace_file};
 use etcetera::BaseStrategy;

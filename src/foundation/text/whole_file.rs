@@ -1,11 +1,11 @@
 //! Reads a file or a pipe into memory, up to a limit. `docs/reference/troubleshooting.md` states
 //! the limits.
 //!
-//! Invariant: [`read_whole`] is the only function that reads an input to its end. It counts the
-//! bytes that arrive, because pipes and devices have no size.
+//! Invariant: [`read_whole`] is the only function that reads a user's file or pipe to its end. It
+//! counts the bytes that arrive, because pipes and devices have no size.
 //!
-//! Not here: inputs that are processed piece by piece, such as the records of `produce`, and the
-//! files of a store.
+//! Not here: inputs that are processed piece by piece, such as the records of `produce`, responses
+//! over HTTP, and the files of a data folder and of `/proc`.
 
 use crate::decoding_reader;
 use std::fs::File;

@@ -1,8 +1,8 @@
 //! Reads a segment without the bodies of its batches: enough to find everything, in a hundredth of
 //! the time.
 //!
-//! Invariants: if anything is unexpected, the whole segment is read instead
-//! ([`ParsedJournalSegment::read`]), which finds the reason.
+//! Invariants: if anything is unexpected, the caller reads the whole segment instead. At a
+//! recovery, [`ParsedJournalSegment::read`] then finds the reason.
 
 use super::locations::read_exact_at;
 use super::op::{self, APPEND};

@@ -18,8 +18,8 @@
 //! A new file has no salt in its name until it has its header. So an empty file is damage only if
 //! its name has one.
 //!
-//! Invariants: there is always an end mark, unless the disk has lost it. A file's length is a
-//! multiple of [`GROWTH_BYTES`], so a file that was cut short is detected.
+//! Invariants: there is always an end mark, unless the disk has lost it, so a file whose records
+//! were cut short is detected. A file grows in steps of [`GROWTH_BYTES`].
 //!
 //! Not here: reading (`journal/replay.rs`), when to sync and when to start a new segment
 //! (`storage_thread.rs`), the meaning of the operations (`tail.rs`).

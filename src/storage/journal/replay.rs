@@ -1,9 +1,10 @@
 //! Reads a segment of the journal, damaged or not, in the present format and in format 1
 //! (`kkjrnl01`).
 //!
-//! Invariants: a record counts only if its checksum is correct. After a damaged record the next
-//! valid one is found. Missing writes are reported, with their numbers if they are known. No input
-//! causes a panic, and the time is bounded by its length.
+//! Invariants: a record counts only if its checksum is correct, and so is that of its batch, except
+//! in [`ParsedJournalSegment::read_unchecked`]. After a damaged record the next valid one is found.
+//! Missing writes are reported, with their numbers if they are known. No input causes a panic, and
+//! the time is bounded by its length.
 //!
 //! In the first format records have no numbers, and there is no end mark: a damaged record is
 //! recognised only if another one follows it.

@@ -2,13 +2,15 @@
 //! not in the database.
 //!
 //! Invariants: recovered data equals what was written, in order, except for what the disk has lost;
-//! in that case each log is a prefix of what it was (`recovery/repair.rs`). A file of an unknown
-//! format ends the opening, and stays unchanged. After damage everything is moved to the database
+//! a loss in the journal leaves a prefix of each log (`recovery/repair.rs`), and one in the
+//! database can leave holes. A journal of an unknown format ends the opening, and stays unchanged.
+//! A database of another format counts as damaged. After damage everything is moved to the database
 //! at once, so that the next opening does not find the same damage again. The store counts as
 //! cleanly closed only if the mark has the number of the very last write. Without damage only one
 //! segment of the journal at a time is in memory, and of all but its newest part only the headers
-//! of batches are read, unless the machine was rebooted without a clean stop. A file that shows a
-//! loss is removed only after the loss marker is in the database.
+//! of batches are read, unless that older part has compacted batches, or the machine was rebooted
+//! without a clean stop. A file that shows a loss is removed only after the loss marker is in the
+//! database.
 //!
 //! Not here: the state that the broker rebuilds from its logs (`Broker::recover_from_store`), and
 //! its reaction to losses.

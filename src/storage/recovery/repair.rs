@@ -5,8 +5,9 @@
 //! truncates only the damaged log). If no later record refers to a missing write, its log is
 //! unknown: every log without later writes may have lost its end, and is recorded as such.
 //!
-//! Invariants: an operation is applied only after all earlier ones of its log. Omitted operations
-//! are recorded as lost ([`StoreDataLoss`]) in the same flush.
+//! Invariants: an operation is applied only after all earlier ones of its log, except the deletion
+//! of a log and changes of the broker's own named values. Omitted operations are recorded as lost
+//! ([`StoreDataLoss`]) in the same flush.
 
 use crate::WriteSeq;
 use crate::journal::JournalSegmentGap;

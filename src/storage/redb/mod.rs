@@ -13,8 +13,8 @@
 //! both tables, merged by offset.
 //!
 //! Invariants: the first batch of a log is in the index, so a search never starts in the middle of
-//! a batch. Positions only grow, also after a truncation to zero, so a later flush never reuses a
-//! key for other bytes before the key was removed.
+//! a batch. A truncation moves the end of the stream back, and removes the values after it in the
+//! same transaction, so no stale bytes remain at a reused position.
 //!
 //! Not here: writes between flushes, and any cache of batches (`tail.rs`).
 

@@ -5,8 +5,9 @@
 //! table of names, a root) loses everything below it.
 //!
 //! Invariants: the old file stays until the new one is complete. A batch with a correct checksum is
-//! lost only if its page is damaged. A kill during a repair hides no loss: the new file has the
-//! loss markers, or the old one is still there.
+//! lost only if a page with its bytes or on the way to it is damaged, or the header of an earlier
+//! batch in its part. A kill during a repair hides no loss: the new file has the loss markers, or
+//! the old one is still there.
 
 use super::{
     DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, OpenedDatabase, REWRITTEN,

@@ -1,8 +1,9 @@
 //! The tables of batches as the last flush left them, opened once for all readers until the next
 //! flush, because opening them takes longer than finding a batch.
 //!
-//! Invariants: a read after a flush sees its data. No snapshot exists while a flush writes, because
-//! its pages could not be reused.
+//! Invariants: a read after a flush sees its data. A flush drops the cached snapshot before it
+//! writes, because its pages could not be reused, and again after its commit, because a reader may
+//! have opened one meanwhile.
 
 use super::compacted::{self, StoredCompactedBatchCursor};
 use super::stream::{read_stream, scan_stream};

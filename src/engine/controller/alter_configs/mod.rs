@@ -2,10 +2,11 @@
 //! of a new topic's configuration (`ConfigurationControlManager`, `ConfigAdminManager`).
 //!
 //! Invariants: configurations in the image are valid by their definitions in
-//! `src/foundation/base/config_table.rs`. A resource is changed completely or not at all. If
-//! `min.insync.replicas` of a topic changes, the ELR of its partitions is cleared *before* the new
-//! value applies, because these replicas are only known to have every record that was acknowledged
-//! with the old value (KIP-966).
+//! `src/foundation/base/config_table.rs`. As in Kafka, brokers can also have configurations without
+//! a definition. A resource is changed completely or not at all. If `min.insync.replicas` of a
+//! topic changes, the ELR of its partitions is cleared *before* the new value applies, because
+//! these replicas are only known to have every record that was acknowledged with the old value
+//! (KIP-966).
 //!
 //! Deviation: Kafka also clears the ELR of a partition without ISR, which then cannot have a
 //! leader. No record is acknowledged there, so the eligible replicas stay complete, and they are

@@ -4,6 +4,7 @@
 //! Invariants: a broker's epoch is the offset of its registration record, so a later registration
 //! has a higher one. A fenced broker is unfenced only after it has applied its own registration.
 //! After an unclean shutdown, a broker is in no ISR and no ELR when it registers again (KIP-966).
+//! Without ELR, it stays in an ISR that would be empty.
 //!
 //! Sessions are not in the log: a new controller gives every unfenced broker a full session
 //! timeout.

@@ -1,9 +1,10 @@
 //! Replicas that have lost records because of a bad disk or a damaged file: they leave ISR and ELR
 //! as after an unclean shutdown, and can lead only if there is no complete replica.
 //!
-//! Invariants: the partition's state names a damaged replica until it is in sync again, so that the
-//! next controller knows it too. A replica that is known to have every committed record takes
-//! precedence, and the controller waits for it.
+//! Invariants: the partition's state names a damaged replica, so that the next controller knows it
+//! too. That lasts until the replica is in sync again or is removed, or until its broker registers
+//! without reporting the damage. A replica that is known to have every committed record takes
+//! precedence, and the controller waits for it unless an unclean election is allowed.
 //!
 //! Kafka has offline log directories (KIP-112), but no replicas that report missing records, and no
 //! leader of last resort except the last leader (KIP-966).

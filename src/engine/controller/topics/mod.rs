@@ -3,7 +3,8 @@
 //!
 //! Invariants: names are legal in Kafka, and no two differ only in '.' and '_'. Partitions are
 //! numbered from 0 without gaps. The ISR of a new partition is its active replicas, and the first
-//! of them leads.
+//! of them leads. A topic that `damaged/` restores from its logs starts without a leader, and its
+//! name only has to be free.
 //!
 //! Not here: the automatic creation of a topic on a metadata request, which the broker decides.
 

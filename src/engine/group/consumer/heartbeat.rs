@@ -2,8 +2,9 @@
 //! `GroupMetadataManager.consumerGroupHeartbeat`): a member joins, reports its subscription and its
 //! partitions, and leaves.
 //!
-//! Invariants: a request with another epoch than the member's is fenced, unless the last response
-//! was lost. A static member is replaced only after it has left.
+//! Invariants: a request with another epoch than the member's is fenced, unless it joins or leaves,
+//! or the last response was lost. A heartbeat replaces a static member only if that member has left
+//! or uses the classic protocol.
 //!
 //! Deviation from Kafka: a member that sends a heartbeat before it has taken over its new
 //! partitions has not revoked them (`is_acquiring`).

@@ -2,7 +2,8 @@
 //! current assignments. Only [`ConsumerGroupImage::apply`] changes it.
 //!
 //! Invariant: `owners` follows from the current assignments; while a compacted log is read, the
-//! last assignment of a partition counts. In an image from decisions no partition has two owners.
+//! last assignment of a partition counts. In an image from decisions no partition has two owners,
+//! unless the leader of a converted classic group had assigned it twice.
 
 use crate::group::consumer::record::{
     ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, ConsumerOnlyRecord,

@@ -13,7 +13,7 @@
 //! - [`timers`], [`handlers`]: timers, and the calls from the coordinator.
 //!
 //! Invariant: at any offset of the log, no partition has two members with valid epochs that may
-//! both use it.
+//! both use it, unless the leader of a converted classic group had assigned it twice.
 //!
 //! Not here: share groups, Streams groups, assignors in the client.
 

@@ -3,7 +3,7 @@
 //! gets the free partitions.
 //!
 //! Invariant: a partition is assigned to a member only when no other member owns it or still has to
-//! revoke it. So no partition has two owners.
+//! revoke it. So no step gives a partition a second owner.
 
 use crate::group::consumer::record::{
     AssignmentEpochs, ConsumerMemberAssignment, MemberReconciliationState, PartitionSet,

@@ -3,7 +3,8 @@
 //! the free tasks.
 //!
 //! Invariant: an active task is assigned to a member only when no other member runs it or still has
-//! to revoke it. A process never has two copies of a task.
+//! to revoke it. No step gives a process a second copy of a task. A member that moves to another
+//! process keeps its tasks until it revokes them.
 
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::streams::image::StreamsGroupImage;

@@ -1,9 +1,10 @@
 //! Validates and appends batches to a log (Kafka's `LogValidator`, `UnifiedLog.append`).
 //!
-//! Invariants: an append succeeds or fails completely. Bodies are not copied, and records are not
-//! decoded: those of clients are checked in place (`validation.rs`), those of coordinators and the
-//! quorum are trusted. A duplicate batch of an idempotent producer gets the offsets of the first
-//! one, and writes nothing.
+//! Invariants: an append succeeds or fails completely. Bodies are not copied, unless their records
+//! are renumbered. The records of clients are checked in place (`validation/mod.rs`). Those of
+//! coordinators and the quorum are trusted, and only transaction markers are decoded. A batch that
+//! repeats one of the last five of an idempotent producer gets the offsets of the first one, and
+//! writes nothing.
 //!
 //! Deviation from Kafka: batches keep the producer's compression. `docs/reference/compatibility.md`
 //! has the other differences.

@@ -8,8 +8,8 @@
 //!
 //! Invariants: offsets do not change. Nothing at or above the last stable offset or in the active
 //! segment is changed. A producer's last batch stays, empty if necessary, and so does the last
-//! batch below the bound, so a log never ends in a gap. The keys themselves are stored, not their
-//! hashes, so no collision can lose a record.
+//! batch below the bound, so compaction leaves no gap at the end of a log. The keys themselves are
+//! stored, not their hashes, so no collision can lose a record.
 //!
 //! Not here: which log is compacted next (`replica/cleaner.rs`), and the bytes of a batch
 //! (`protocol/records/filter.rs`).

@@ -1,12 +1,13 @@
 //! One replica's log: its offsets, its data in the store, and the part that is safe.
 //!
-//! Invariants: `start_offset <= persisted_end <= end_offset`. Every write goes through this type,
-//! so the state here always matches the store. The order of writes makes every prefix recoverable:
-//! an epoch is written before its first batch, and checkpoints above a truncation are removed
-//! before the truncation.
+//! Invariants: `start_offset <= persisted_end <= end_offset`. Every write to a partition's current
+//! log goes through this type once the log is recovered, so the offsets and epochs here match the
+//! store. Segments and producers still count the batches of a damaged range that was removed
+//! (`damaged/mod.rs`). The order of writes makes every prefix recoverable: an epoch is written
+//! before its first batch, and checkpoints above a truncation are removed before the truncation.
 //!
-//! Not here: appending (`append/mod.rs`), reading (`read/mod.rs`), compaction (`cleaner.rs`),
-//! recovery and checkpoints (`recovery.rs`), retention (`retention/mod.rs`).
+//! Not here: appending (`append/mod.rs`), reading (`read/mod.rs`), compaction (`cleaner/mod.rs`),
+//! recovery and checkpoints (`recovery/mod.rs`), retention (`retention/mod.rs`).
 
 use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::epochs::LeaderEpochCache;

@@ -1,7 +1,8 @@
 //! Reads from a log: batches for Fetch, offsets for ListOffsets.
 //!
-//! Invariants: batches are returned complete and as stored. Only ListOffsets by timestamp decodes
-//! them, one at a time, and only up to the record that it finds.
+//! Invariants: batches are returned complete and as stored. Only a search by timestamp decodes
+//! them, one at a time, and only up to the record that it finds. The search for the largest
+//! timestamp also decodes a partly deleted first batch.
 
 use crate::io::{LogReadError, LogReader};
 use crate::log::partition_log::PartitionLog;

@@ -1,9 +1,10 @@
 //! The state of a log after a restart, from its last checkpoint and the headers of later batches.
 //!
-//! Invariants: recovery reads a bounded part of a log, because there is a checkpoint every 16 MiB
-//! and for each new segment. A checkpoint is valid only if its offset is in the log and the batch
-//! before it is the one after which it was written; otherwise an older one is used, or none. Epochs
-//! are truncated to the end of the recovered log.
+//! Invariants: recovery reads only the batches after the last valid checkpoint, and there is a
+//! checkpoint every 16 MiB and for each new segment. Without a valid checkpoint or without stored
+//! epochs, it reads all headers. A checkpoint is valid only if its offset is not beyond the log
+//! end, and the batch after which it was written is unchanged or starts below the log start offset.
+//! Epochs are truncated to the end of the recovered log.
 //!
 //! Not here: how a store finds its own end after a crash.
 

@@ -2,7 +2,8 @@
 //! `UnifiedLog.deleteOldSegments`), by DeleteRecords, or because the leader's start offset has
 //! risen.
 //!
-//! Invariants: retention never exceeds the high watermark. The start offset never decreases.
+//! Invariants: retention never exceeds the high watermark. The start offset never decreases here. A
+//! truncation below it lowers it (`partition_log/mod.rs`).
 
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::PartitionLog;

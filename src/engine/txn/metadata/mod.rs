@@ -3,8 +3,9 @@
 //! are only decisions here: each takes the present state and returns the next one, or the error.
 //! The shard executes them.
 //!
-//! Invariants: a producer epoch never decreases. A transaction ends once, with the first decision.
-//! With transaction version 2, every end of a transaction raises the producer epoch.
+//! Invariants: the epoch of a producer id never decreases. When its epochs are used up, a new
+//! producer id starts at 0. A transaction ends once, with the first decision. With transaction
+//! version 2, every end of a transaction raises the producer epoch.
 
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ProducerIdAndEpoch;

@@ -2,10 +2,10 @@
 //! arrive early over a slow network, and in large responses over a fast one. Kafka's own clients
 //! always request 1 MiB per partition and 50 MiB in all.
 //!
-//! Invariants: the size changes only after a response that was as large as allowed, because smaller
-//! ones do not show the speed of the network. Partitions take turns at the start of a request after
-//! each response that was large or cut short, so that a partition with many records does not delay
-//! the others.
+//! Invariants: a response changes the size only if it has at least half of the allowed bytes,
+//! because smaller ones do not show the speed of the network. A fetch that fails halves the size.
+//! Partitions take turns at the start of a request after each response that was large or cut short,
+//! so that a partition with many records does not delay the others.
 
 use crate::metadata::TopicPartition;
 

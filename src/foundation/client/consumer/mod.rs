@@ -4,9 +4,10 @@
 //! It reads either all partitions of some topics, or those that [`Consumer::assign`] and
 //! [`Consumer::revoke`] set.
 //!
-//! Invariants: a response to a request from before a partition was revoked and assigned again is
-//! ignored. Before the consumer fetches from a new leader, it compares its position with that
-//! leader's log (`validation`).
+//! Invariants: a start offset or a validation that was requested before a partition was revoked and
+//! assigned again is ignored. Fetched records count only if the position is still the requested
+//! offset, as in Kafka. Before the consumer fetches from a new leader, it compares its position
+//! with that leader's log (`validation`).
 //!
 //! Unlike a complete client it has no group (`client::group`), no fetch session, and one fetch in
 //! flight per broker.

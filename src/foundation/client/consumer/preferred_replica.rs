@@ -2,9 +2,9 @@
 //! fetch fails, a new leader is elected, or `metadata.max.age.ms` has passed (KIP-392; Kafka's
 //! `SubscriptionState.updatePreferredReadReplica` and `FetchCollector`).
 //!
-//! Invariants: without a rack the consumer fetches from the leader. If a follower lacks an offset,
-//! the consumer asks the leader before it resets its position. The high watermark of a follower can
-//! be older than the leader's, so it never lowers the known one.
+//! Invariants: the consumer fetches from a follower only if the leader has named it. If a follower
+//! lacks an offset, the consumer asks the leader before it resets its position. The high watermark
+//! of a follower can be older than the leader's, so it never lowers the known one.
 
 use super::{Consumer, ConsumerPartitionFetchState};
 use crate::metadata::TopicPartition;

@@ -7,7 +7,8 @@
 //! position.
 //!
 //! Invariant: a consumer fetches from a leader only after the leader has returned the end offset of
-//! the last record's epoch, unless that epoch is unknown.
+//! the last record's epoch, unless that epoch or the leader's is unknown, or the cluster does not
+//! support the request.
 
 use super::{
     Consumer, ConsumerPartitionFetchState, ConsumerRequestKind, OffsetResetStrategy,

@@ -6,8 +6,9 @@
 //! it writes no record twice.
 //!
 //! Invariants: a committed position is in the same transaction as the records before it. Records
-//! keep their order, key, value, headers and timestamp. Records that a range, a filter or a limit
-//! leaves out are never copied later.
+//! keep their order, key, value, headers and timestamp, but a repacked batch has U+FFFD for bytes
+//! of a header's name that are not UTF-8. Records that were left out before the committed position
+//! are never copied later.
 //!
 //! Not here: fetching and producing (`consumer`, `transaction`), connections, and the list of
 //! partitions.

@@ -5,8 +5,8 @@
 //! both sides.
 //!
 //! Invariants: an offset is never mapped beyond the first copied record at or after it, so a group
-//! that continues there misses no record. The mapping is exact unless runs had to be dropped;
-//! offsets that were marked beforehand are dropped last.
+//! that continues there misses no record. The mapping is exact unless runs had to be dropped; a run
+//! with a pinned offset is dropped only if no other run in the older half can be.
 
 use std::fmt::{self, Write as _};
 use std::str::FromStr;

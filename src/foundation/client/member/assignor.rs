@@ -3,7 +3,8 @@
 //!
 //! Invariants: a partition is assigned to one member at most, which has to subscribe to the topic.
 //! Every partition of a subscribed topic is assigned, unless cooperative-sticky has to revoke it
-//! first: it never assigns a partition that another member still owns (KIP-429). Range and round
+//! first: it never assigns a partition that another member still owns (KIP-429). A claim counts
+//! only if its member subscribes to the topic, and no claim has a later generation. Range and round
 //! robin return the same assignments as Kafka's. Cooperative-sticky is as balanced as Kafka's and
 //! moves as few partitions, but can choose different ones.
 //!

@@ -4,10 +4,11 @@
 //! coordinator no longer knows it. It reports its assigned partitions with their start offsets, and
 //! the partitions that it has to revoke.
 //!
-//! Invariants: offsets of processed records are committed before a partition is revoked or the
-//! member leaves, unless the coordinator is unreachable for half the rebalance timeout. The member
-//! never commits offsets of partitions that it does not own. After `FENCED_INSTANCE_ID` or another
-//! fatal error it ends with a reason.
+//! Invariants: with automatic commits, offsets of processed records are committed before the member
+//! gives up a partition or leaves, unless the coordinator refuses them or the time runs out. A
+//! revocation waits for half the rebalance timeout, and [`GroupMember::leave`] has its own limit.
+//! The member never commits offsets of partitions that it does not own. After `FENCED_INSTANCE_ID`
+//! or another fatal error it ends with a reason.
 //!
 //! Not here: fetching (`client::group` connects this with the consumer), the assignment
 //! (`assignor`), and static members that are away: they keep their partitions because they do not

@@ -1,7 +1,8 @@
 //! The offsets of a group member: start positions and committed offsets.
 //!
-//! Invariants: only one commit is in flight, so an older one never overtakes a newer one. A commit
-//! has the member's generation, so the coordinator refuses it from a member that was removed.
+//! Invariants: only one commit is in flight, so an older one can arrive after a newer one only if
+//! its request has failed. A commit has the member's generation, so the coordinator refuses it from
+//! a member that was removed.
 //!
 //! Not here: the metadata of commits.
 

@@ -2,9 +2,10 @@
 //! ConsumerGroupHeartbeat: the coordinator returns the assignment, and the member reports its
 //! partitions.
 //!
-//! Invariants: a member commits and gives up revoked partitions before it reports this. It reports
-//! new partitions only when it owns them. After a heartbeat without a response the next one has all
-//! fields, because the coordinator may not have received the last one.
+//! Invariants: a member gives up revoked partitions, and ends its attempts to commit their offsets,
+//! before it reports this. It reports new partitions only when it owns them. After a heartbeat
+//! without a response the next one has all fields, because the coordinator may not have received
+//! the last one.
 //!
 //! Not here: regular expressions, client-side assignors, racks.
 

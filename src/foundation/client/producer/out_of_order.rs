@@ -7,9 +7,9 @@
 //! first one would accept it again. `TransactionManager.canRetry` changes the epoch at once, so
 //! records can be written twice.
 //!
-//! Invariant: a broker counts as the leader only if most running brokers name it as the leader, in
-//! the same epoch. A broker that is cut off still lists brokers that it cannot reach, and no other
-//! broker confirms its metadata.
+//! Invariant: a broker counts as the leader only if most brokers in the producer's metadata name it
+//! as the leader, in the same epoch. A broker that is cut off still lists brokers that it cannot
+//! reach, and no other broker confirms its metadata.
 
 use super::{Producer, ProducerRequestKind};
 use crate::metadata::{ClientMetadataCache, TopicPartition};

@@ -1,7 +1,9 @@
 //! Looks up what share fetches do not show: the group's isolation level, its start offsets and
 //! lags, and the ends of its partitions. They explain why a leader returns no records.
 //!
-//! Invariant: a lookup that fails leaves its values unknown, and never fails the member.
+//! Invariant: a lookup that fails never fails the member. The group's offsets are unknown then, and
+//! the ends of partitions keep their last values. An isolation level that cannot be read counts as
+//! `read_uncommitted`.
 
 use super::progress::{SharePosition, ShareProgress};
 use super::{ShareConsumer, ShareConsumerRequestKind, ShareLeaveState};

@@ -3,10 +3,10 @@
 //! acquired, and acknowledges them to the leaders.
 //!
 //! Invariants: a record is acknowledged to the leader that delivered it, in the same share session.
-//! After any failure a new session starts, and records of the old one can no longer be
-//! acknowledged. An acceptance counts as stored only if the leader confirmed it while the member
-//! certainly held the lock: later, Kafka returns the same response for records that other members
-//! have acknowledged.
+//! After a request of a session has failed as a whole, a new session starts, and records of the old
+//! one can no longer be acknowledged. An acceptance counts as stored only if the leader confirmed
+//! it while the member certainly held the lock: later, Kafka returns the same response for records
+//! that other members have acknowledged.
 //!
 //! Not here: how long records are processed.
 

@@ -1,8 +1,9 @@
 //! Lets the leaders take turns, for a member that needs only a certain number of records. A record
 //! that it acquired and released would use up one of its deliveries.
 //!
-//! Invariants: one fetch is in flight, unless its leader has stopped answering. No leader holds a
-//! fetch while another one may have records ready.
+//! Invariants: one fetch is in flight, unless its leader has stopped answering. A leader may hold a
+//! fetch only if every available leader has answered without records since the member last got
+//! some.
 
 use super::responses::ShareFetchOutcome;
 use super::{ShareConsumer, ShareConsumerRequestKind};

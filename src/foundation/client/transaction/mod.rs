@@ -4,9 +4,9 @@
 //! KIP-890).
 //!
 //! Invariants: a transaction is reported as committed only after the coordinator has confirmed it,
-//! and as aborted only if it cannot have been committed. Each batch is the first of its producer
-//! epoch in its partition, because every end of a transaction raises the epoch. Offsets are sent
-//! last; if the group has removed the member meanwhile, the transaction is aborted.
+//! and as aborted only if it cannot have been committed. The sequence numbers of each partition
+//! start at 0 in each transaction, because each has a new producer epoch. Offsets are sent last; if
+//! the group has removed the member before they are accepted, the transaction is aborted.
 //!
 //! Brokers before Kafka 4 need the partitions of a transaction in advance:
 //! [`TransactionalProducer::with_transactions_v1`] sends them (`add_to_txn`). Existing batches are

@@ -2,8 +2,8 @@
 //! keys, values and headers. And it renumbers readable records with wrong offsets.
 //!
 //! Invariant: [`decode`](super::decode) and every client can read what passes, except the names of
-//! headers: each length is within its record, the records fill the body, and no timestamp or offset
-//! overflows. Names of headers need not be UTF-8, as in Kafka.
+//! headers: each length is within its record, the records fill the body, no timestamp overflows,
+//! and each offset delta has 32 bits. Names of headers need not be UTF-8, as in Kafka.
 //!
 //! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there,
 //! times 64.

@@ -1,7 +1,7 @@
 //! Visits the offsets and timestamps of a batch's records, for a search by time.
 //!
-//! Invariant: the batch is decompressed only up to the end of the codec's block in which the last
-//! visited record is. Snappy is decompressed at once.
+//! Invariant: the decompression stops soon after the last visited record: the reader fills its
+//! buffer, and the codec completes its block. Snappy is decompressed at once.
 
 use super::{BatchBodyError, Compression};
 use crate::batch::Batch;

@@ -1,10 +1,10 @@
 //! The requirements for a client's batch, so that every consumer can read acknowledged records
 //! (Kafka's `LogValidator`).
 //!
-//! Invariants: each record is checked once, in place. Wrong timestamps in the header are corrected,
-//! and readable records with wrong offsets are renumbered; nothing else changes. With
-//! `compressed.records.validation.enable=false`, records in compressed batches are trusted, except
-//! in compacted topics.
+//! Invariants: each record is checked once, in place. The largest timestamp and the timestamp type
+//! in the header are corrected, and readable records with wrong offsets are renumbered; nothing
+//! else changes. With `compressed.records.validation.enable=false`, records in compressed batches
+//! are trusted, except in compacted topics.
 //!
 //! `docs/reference/compatibility.md` has each check with its error code, and the differences from
 //! Kafka.
