@@ -1,6 +1,8 @@
 //! Moves the dots of the scene between two views of the cluster. Such a frame is a copy of the last
 //! full one with other dots, so it needs neither a view nor a layout.
 //!
+//! A remote terminal gets no such frames, and neither does a recording as SVG.
+//!
 //! Invariant: the dots follow the cluster by about the interval between views, and never pass the
 //! newest view. So each message is known before its dot sets out, and nothing is guessed.
 

@@ -1,5 +1,5 @@
 //! Odd record batches over the wire, each with what Apache Kafka 4.3.1 answered to the same, or
-//! answers by its source: its code is ours, or `docs/reference/compatibility.md` says why not.
+//! answers by its source: its code is ours, or `docs/contributing/conformance.md` says why not.
 
 use crate::support::http::get_json;
 use crate::support::{ServerProcess, TIMEOUT, eventually};

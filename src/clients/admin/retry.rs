@@ -5,6 +5,9 @@
 //! Invariants: an attempt is safe to repeat, or is run by [`retry_change`] and reads the result
 //! back. If a change may have happened, the final error states that its outcome is unknown.
 //!
+//! If the active controller of Apache Kafka is frozen, a broker that has forwarded a change to it
+//! waits for longer than the command (about 45 s on Kafka 4.4), so that outcome is unknown too.
+//!
 //! Not here: the deadline, and the failures that no retry may follow. A [`Transport`] has both.
 
 use crate::{AdminError, RETRY_BACKOFF, Transport};

@@ -748,6 +748,10 @@ impl PolledClusterEventEmitter {
     }
 
     /// Reports rebalances between two responses about a group.
+    ///
+    /// A classic group that is still rebalancing, or is stable again, has had one rebalance. A
+    /// group of the consumer protocol has one for each new epoch that a poll shows. A static member
+    /// restarts without any.
     fn report_rebalances(
         &mut self,
         remote: &PolledClusterState,

@@ -205,6 +205,7 @@ impl StoredRetention {
     }
 
     /// Applies the `value` of a file or a variable only to the topics that are created from now on.
+    /// A setting that topics do not have is left out.
     fn apply_to_new_topics(
         &self,
         setting: &RetentionSetting,

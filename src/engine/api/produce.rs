@@ -6,9 +6,9 @@
 //! batch that repeats one of the last five of an idempotent producer gets its first offset, and
 //! waits like a new one. `replica/append.rs` decides which batches are accepted.
 //!
-//! Deviations from Kafka, besides those of `docs/reference/compatibility.md`: with acks=1 a request
-//! waits for the local disk regardless of its timeout. A batch that follows a batch of the same
-//! producer that was just refused with a retriable error gets the same error, instead of
+//! Deviations from Kafka, besides those of `docs/contributing/conformance.md`: with acks=1 a
+//! request waits for the local disk regardless of its timeout. A batch that follows a batch of the
+//! same producer that was just refused with a retriable error gets the same error, instead of
 //! OUT_OF_ORDER_SEQUENCE_NUMBER (`replica/rejected_batches.rs`).
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};

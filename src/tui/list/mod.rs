@@ -1,6 +1,9 @@
 //! The one list of the console. A screen declares [`Column`]s and supplies rows; widths, names,
 //! selection, scrolling, sorting, filtering and clicks are here.
 //!
+//! Every numeric column of a list of items sorts. A list whose order is part of what it shows,
+//! such as records, votes or rebalances, does not sort.
+//!
 //! ```text
 //!  Topics ─────────────────────────────────────────────────── 6 of 240
 //!  NAME ↑  (… is com.example.prod.)   PARTITIONS  HEALTH

@@ -1,4 +1,4 @@
-//! The limits of JSON schemas, with the names that errors and the manual use.
+//! The limits of JSON schemas, with the names that errors use.
 
 /// The most that a schema, with its references, or one check may need of something.
 #[derive(Debug, Clone, Copy)]

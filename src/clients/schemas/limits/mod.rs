@@ -1,4 +1,4 @@
-//! The limits of schemas, with the names that errors and `docs/reference/schemas.md` use.
+//! The limits of schemas, with the names that errors use.
 //!
 //! A limit that applies at registration leaves stored schemas usable. The other limits protect the
 //! process, so they apply to every schema, also from another registry.

@@ -6,8 +6,8 @@
 //! repeats one of the last five of an idempotent producer gets the offsets of the first one, and
 //! writes nothing.
 //!
-//! Deviation from Kafka: batches keep the producer's compression. `docs/reference/compatibility.md`
-//! has the other differences.
+//! Deviation from Kafka: batches keep the producer's compression.
+//! `docs/contributing/conformance.md` has the other differences.
 
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};

@@ -8,6 +8,9 @@
 //! ```
 //! Invariants: a longer bar is more lag, and all bars have one scale. The cost depends on the
 //! visible rows only.
+//!
+//! A cell with room also has the time since its replica was last caught up. A replica at the
+//! leader's log end has none, and a collapsed topic shows the longest.
 
 use super::layout::{BrokerColumn, ClusterLayout, NAME_INDENT, OFFSETS_CELLS};
 use super::lists::PARTITIONS;

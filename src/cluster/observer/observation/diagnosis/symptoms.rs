@@ -27,6 +27,9 @@ impl Diagnoser<'_> {
 
     /// The symptom of a link that has delivered nothing for longer than the timeout of its traffic.
     /// It needs no other problem, so it also lasts while nothing is written.
+    ///
+    /// The timeout is `replica.lag.time.max.ms` for the fetches of followers, also idle ones, and
+    /// `replica.socket.timeout.ms` for other requests, such as those for transaction markers.
     fn silence_symptom(&self, from: BrokerId, to: BrokerId) -> Option<String> {
         let silent_ms = self.io.silent_ms((from, to), self.time.at_ms)?;
         let cluster = &self.setup.cluster;

@@ -6,7 +6,7 @@
 //! else changes. With `compressed.records.validation.enable=false`, records in compressed batches
 //! are trusted, except in compacted topics.
 //!
-//! `docs/reference/compatibility.md` has each check with its error code, and the differences from
+//! `docs/contributing/conformance.md` has each check with its error code, and the differences from
 //! Kafka.
 
 use super::{AppendError, InvalidRecordError};

@@ -1,6 +1,10 @@
 //! Applies the rule of `verdict` to a group: which partitions count, who owns them, and when a
 //! commit was possible. It adds the rules for repeated rebalances and unassigned partitions.
 //!
+//! Time without a leader or a coordinator does not count, and neither do topics that the members
+//! have left. A group is also stuck after [`REBALANCES_MIN`] recent rebalances without a commit, or
+//! if records have waited for [`STUCK_AFTER_MS`] in a partition that no member has.
+//!
 //! Invariant: that a group is stuck depends neither on its state nor on new writes, so it lasts
 //! until a commit moves.
 //!
