@@ -2,8 +2,9 @@
 //! `replication-offset-checkpoint`), so that a broker that restarts need not begin at its log start
 //! offsets. Several logs share one named value, and only changed ones are written.
 //!
-//! Invariant: a lower high watermark is written in the same step, and in the log's directory, so a
-//! crash never brings back the higher one.
+//! Invariant: a lower high watermark is written in the same step, and in the log's directory.
+//! Recovery lowers a stored one that is beyond the log end. So a crash never brings back the higher
+//! one.
 
 use super::ReplicaManager;
 use super::timers::{ReplicaManagerTimer, ReplicaTimerQueue};

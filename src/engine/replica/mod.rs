@@ -191,6 +191,11 @@ impl ReplicaManager {
             let id = info.partition;
             let topic = Arc::from(info.topic.as_str());
             let log = replicas.damages.recover_log(cx, &info, &config)?;
+            if high_watermark > log.end_offset() {
+                // The log has lost its end. With the stored value, the records that replace it
+                // would count as committed after the next crash.
+                replicas.checkpoint.set_and_write(cx, info.log, log.end_offset());
+            }
             replicas
                 .partitions
                 .insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));

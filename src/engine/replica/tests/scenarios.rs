@@ -517,6 +517,22 @@ fn a_restarted_broker_recovers_its_checkpointed_high_watermark() {
 }
 
 #[test]
+fn recovery_lowers_a_stored_high_watermark_beyond_the_log_end() {
+    let mut world = World::with_topic(1, &[1]);
+    world.produce(1, -1, &["a", "b", "c"]);
+    world.advance(1_500);
+    let log = world.replica(1).log;
+    world.kill(1);
+
+    // A power loss has kept a truncation, but not the lower high watermark that follows it.
+    world.store_mut(1).write(StorageOp::Truncate { log, end_offset: 0 });
+    assert_eq!(HighWatermarkCheckpoint::recover(world.store(1)).high_watermarks(), [3]);
+
+    world.start(1);
+    assert_eq!(HighWatermarkCheckpoint::recover(world.store(1)).high_watermarks(), [0]);
+}
+
+#[test]
 fn a_lost_fetch_or_response_costs_less_than_the_lag_time() {
     for lost in [(BrokerId(2), BrokerId(1)), (BrokerId(1), BrokerId(2))] {
         let mut world = World::with_topic(2, &[1, 2]);
