@@ -303,6 +303,9 @@ impl<'a> ControllerDecisionBuilder<'a> {
 
     /// Calls `apply` for at most `limit` affected partitions, in order of topic id and number.
     /// Returns the first affected partition that is left.
+    ///
+    /// Without ELR, only partitions that change count. The last member of an ISR stays in it, so
+    /// its partitions stay affected, and too many of them would keep it from ever registering.
     fn change_partitions_up_to(
         &mut self,
         limit: usize,
@@ -328,9 +331,12 @@ impl<'a> ControllerDecisionBuilder<'a> {
                     return Some(id);
                 }
 
-                remaining -= 1;
                 let rules = *topic_rules.get_or_insert_with(|| self.election_rules(&topic.name));
+                let record_count = self.records.len();
                 apply(self, id, rules);
+                if rules.has_elr || self.records.len() > record_count {
+                    remaining -= 1;
+                }
             }
         }
         None

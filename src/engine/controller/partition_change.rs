@@ -247,7 +247,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         if self.isr.is_empty() && !self.rules.has_elr {
             // Without ELR the last member of the ISR stays in it, alive or not: only it is known to
             // have all records.
-            let stays = |member: &BrokerId| !self.is_damaged(*member);
+            let stays =
+                |member: &BrokerId| self.replicas.contains(member) && !self.is_damaged(*member);
             self.isr = self.before.isr.iter().copied().filter(stays).collect();
         }
         if !self.needs_elr(min_isr) {
@@ -734,6 +735,21 @@ mod tests {
                 && done.state.adding.is_empty()
                 && done.state.removing.is_empty()
         );
+    }
+
+    #[test]
+    fn without_elr_a_cancelled_reassignment_leaves_no_added_replica_in_the_isr() {
+        let before = PartitionState {
+            adding: ids(&[2, 3]),
+            removing: ids(&[1]),
+            ..PartitionState::new(ids(&[2, 3, 1]), ids(&[2]))
+        };
+        let rules = PartitionElectionRules { unclean_election: true, has_elr: false, ..RULES };
+        let may_lead = |replica: BrokerId| replica == BrokerId(2);
+        let mut change = PartitionChangeBuilder::new(&before, rules, &may_lead);
+        change.on_reassignment_cancelled();
+        let state = change.build().expect("the replicas change").state;
+        assert_eq!((state.replicas, state.isr, state.leader), (ids(&[1]), vec![], None));
     }
 
     #[test]

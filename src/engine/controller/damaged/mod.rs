@@ -101,6 +101,7 @@ pub(crate) struct OrphanLog {
 
 /// Recreates the topics that the metadata log has lost, if their names are free: otherwise their
 /// logs would be deleted. The broker that has the logs leads them as soon as it is unfenced.
+/// Partitions are numbered without gaps, so one that is missing below its last log starts empty.
 pub(super) fn recreate_orphan_topics(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
@@ -119,21 +120,19 @@ pub(super) fn recreate_orphan_topics(
         }
 
         draft.push_record(MetadataRecord::Topic { name: name.clone(), id });
-        let partitions = i32::try_from(logs.len()).expect("a topic has few partitions");
-        for log in logs {
+        let last_epochs: BTreeMap<i32, i32> =
+            logs.iter().map(|log| (log.partition.partition, log.leader_epoch)).collect();
+        let partitions = last_epochs.last_key_value().map_or(0, |(last, _)| last + 1);
+        for partition in 0..partitions {
             // The broker is the leader of last resort, in an epoch above all those in its log.
             let state = PartitionState {
                 isr: Vec::new(),
                 last_known_elr: vec![broker],
                 leader: None,
-                leader_epoch: log.leader_epoch + 1,
+                leader_epoch: last_epochs.get(&partition).map_or(0, |epoch| epoch + 1),
                 ..PartitionState::new(vec![broker], vec![broker])
             };
-            draft.push_record(MetadataRecord::Partition {
-                topic: id,
-                partition: log.partition.partition,
-                state,
-            });
+            draft.push_record(MetadataRecord::Partition { topic: id, partition, state });
         }
         draft.emit_event(EventKind::TopicCreated { topic: name, id, partitions });
     }

@@ -235,6 +235,22 @@ fn topics_that_the_metadata_has_lost_are_restored_from_their_logs() {
     assert_eq!(cluster.partition_state(id(70)).leader, Some(BrokerId(1)));
 }
 
+#[test]
+fn a_restored_topic_has_no_gaps_between_its_partitions() {
+    let mut cluster = ControllerHarness::with_brokers(1);
+    let topic = TopicId(uuid::Uuid::from_u128(70));
+    let logs = [0, 2].map(|number| OrphanLog {
+        partition: PartitionId::new(topic, number),
+        topic: "payments".to_owned(),
+        leader_epoch: 6,
+    });
+    cluster.recreate_orphan_topics(1, &logs);
+    let partitions = &cluster.image().topics[&topic].partitions;
+    let epochs: Vec<(i32, i32)> =
+        partitions.iter().map(|(number, state)| (*number, state.leader_epoch)).collect();
+    assert_eq!(epochs, [(0, 7), (1, 0), (2, 7)]);
+}
+
 /// Runs a cluster until all brokers are killed. Returns what happened, for messages.
 fn run_random_history(
     cluster: &mut ControllerHarness,

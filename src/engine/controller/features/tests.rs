@@ -81,6 +81,21 @@ fn one_unknown_feature_fails_all_in_every_version() {
 }
 
 #[test]
+fn without_elr_the_last_replica_of_many_partitions_registers_again() {
+    for is_clean in [true, false] {
+        let mut cluster = ControllerHarness::with_brokers(1);
+        cluster.create_topic("orders", &[&[1], &[1], &[1]]);
+        let disabled = update(&mut cluster, ELIGIBLE_LEADER_REPLICAS, 0, SAFE_DOWNGRADE);
+        assert_eq!(disabled, ErrorCode::None);
+        let previous_epoch = if is_clean { cluster.broker_epoch_of(1) } else { -1 };
+        cluster.advance_time(cluster.config.broker_session_timeout_ms);
+
+        cluster.config.partitions_per_step = 1;
+        assert_eq!(cluster.register_broker(1, previous_epoch).error, ErrorCode::None);
+    }
+}
+
+#[test]
 fn without_elr_the_last_replica_stays_in_the_isr() {
     let mut cluster = ControllerHarness::with_brokers(2);
     let partition = cluster.create_topic("orders", &[&[1, 2]]);
