@@ -9,11 +9,10 @@
 
 use super::sasl::{SaslClient, SaslCredentials, SaslError, SaslMechanism};
 use bytes::{BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::{
-    ApiKey, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse,
-    SaslHandshakeRequest, SaslHandshakeResponse,
-};
-use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+use kafka_protocol::messages::{RequestHeader, SaslAuthenticateRequest, SaslHandshakeRequest};
+use kafka_protocol::protocol::{Encodable, StrBytes};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{Response, decode_response};
 use kafkarium_protocol::error::ErrorCode;
 use std::fmt;
 
@@ -21,9 +20,8 @@ use std::fmt;
 const HANDSHAKE_VERSION: i16 = 1;
 /// The latest supported version of `SaslAuthenticate`: the first with the lifetime of a session.
 const AUTHENTICATE_VERSION: i16 = 1;
-/// Headers of both, in both directions, have no tagged fields in these versions.
+/// The headers of both requests have no tagged fields in these versions.
 const REQUEST_HEADER: i16 = 1;
-const RESPONSE_HEADER: i16 = 0;
 
 /// Why a login failed, without secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -115,7 +113,7 @@ impl SaslClientExchange {
             Some(_) => (ApiKey::SaslAuthenticate, self.version),
         };
         let header = RequestHeader::default()
-            .with_request_api_key(api as i16)
+            .with_request_api_key(api.key())
             .with_request_api_version(version)
             .with_correlation_id(correlation_id)
             .with_client_id(Some(StrBytes::from_string(self.client_id.clone())));
@@ -148,18 +146,14 @@ impl SaslClientExchange {
     ///
     /// # Errors
     /// Why the login failed.
-    pub fn on_response(
-        &mut self,
-        mut frame: Bytes,
-    ) -> Result<Option<SaslSessionLifetime>, LoginError> {
-        let broken = |_| {
+    pub fn on_response(&mut self, frame: Bytes) -> Result<Option<SaslSessionLifetime>, LoginError> {
+        let broken = || {
             LoginError::InvalidResponse("the broker's answer to a login cannot be read".to_owned())
         };
-        ResponseHeader::decode(&mut frame, RESPONSE_HEADER).map_err(broken)?;
 
         if self.next_message.is_none() {
-            let response =
-                SaslHandshakeResponse::decode(&mut frame, HANDSHAKE_VERSION).map_err(broken)?;
+            let decoded = decode_response(ApiKey::SaslHandshake, HANDSHAKE_VERSION, frame);
+            let Ok((_, Response::SaslHandshake(response))) = decoded else { return Err(broken()) };
             return match ErrorCode::from_code(response.error_code) {
                 ErrorCode::None => {
                     self.next_message = Some(self.exchange.first_message().to_vec());
@@ -173,8 +167,8 @@ impl SaslClientExchange {
             };
         }
 
-        let response =
-            SaslAuthenticateResponse::decode(&mut frame, self.version).map_err(broken)?;
+        let decoded = decode_response(ApiKey::SaslAuthenticate, self.version, frame);
+        let Ok((_, Response::SaslAuthenticate(response))) = decoded else { return Err(broken()) };
         let error = ErrorCode::from_code(response.error_code);
         if !error.is_none() {
             let message = response
@@ -197,6 +191,11 @@ impl SaslClientExchange {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafka_protocol::messages::{
+        ResponseHeader, SaslAuthenticateResponse, SaslHandshakeResponse,
+    };
+
+    const RESPONSE_HEADER: i16 = 0;
 
     fn login(mechanism: SaslMechanism) -> SaslClientExchange {
         let credentials = SaslCredentials::Password {
@@ -213,6 +212,14 @@ mod tests {
         ResponseHeader::default().encode(&mut frame, RESPONSE_HEADER).expect("encodes");
         body.encode(&mut frame, version).expect("encodes");
         frame.freeze()
+    }
+
+    #[test]
+    fn a_handshake_that_claims_too_many_mechanisms_is_refused() {
+        // A correlation id, no error, and the largest count.
+        let frame = Bytes::from_static(&[0, 0, 0, 0, 0, 0, 0x7F, 0xFF, 0xFF, 0xFF]);
+        let result = login(SaslMechanism::Plain).on_response(frame);
+        assert!(matches!(result, Err(LoginError::InvalidResponse(_))));
     }
 
     #[test]

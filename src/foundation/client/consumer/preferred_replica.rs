@@ -39,7 +39,10 @@ impl Consumer {
 
     /// Whether a response is from a follower.
     pub(super) fn is_from_follower(&self, partition: &TopicPartition, broker: BrokerId) -> bool {
-        self.options.rack.is_some() && self.metadata.leader(partition) != Some(broker)
+        // A custom `replica.selector.class` can name a replica for a consumer without a rack.
+        let preferred = self.positions.get(partition).and_then(|state| state.preferred_replica);
+        let may_be_follower = self.options.rack.is_some() || preferred.is_some();
+        may_be_follower && self.metadata.leader(partition) != Some(broker)
     }
 
     /// Records the preferred replica in the leader's response, or that there is none.

@@ -337,6 +337,15 @@ fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
 }
 
 #[test]
+fn a_follower_resets_no_position_of_a_consumer_without_a_rack() {
+    let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Latest);
+    consumer.options.rack = None;
+    let part = FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange);
+    respond(&mut consumer, 0, &call, fetch_response(part));
+    assert_eq!(consumer.position(&partition()), Some((0, -1)));
+}
+
+#[test]
 fn a_follower_that_dies_is_left_for_the_leader() {
     let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Earliest);
     consumer.on_result(

@@ -175,8 +175,13 @@ fn assign_sticky(
     for (subscriber, load) in members.iter().zip(loads) {
         for partition in load {
             // The present owner has to revoke it first; then there is another rebalance.
-            let is_held = matches!(owned.get(&partition), Some(PartitionOwnerClaim::One { index, .. })
-                if members[*index].member_id != subscriber.member_id);
+            let is_held = match owned.get(&partition) {
+                Some(PartitionOwnerClaim::One { index, .. }) => {
+                    members[*index].member_id != subscriber.member_id
+                }
+                Some(PartitionOwnerClaim::Disputed { .. }) => true,
+                None => false,
+            };
             if !is_held {
                 assign_to_member(&mut assignments, &subscriber.member_id, partition);
             }
@@ -192,7 +197,7 @@ enum PartitionOwnerClaim {
         index: usize,
         generation: i32,
     },
-    /// Two members claim it in the same generation: neither claim counts.
+    /// Two members claim it in the same generation: both have to revoke it.
     Disputed {
         generation: i32,
     },
@@ -376,6 +381,14 @@ mod tests {
             (names(&shared, "old"), names(&shared, "new")),
             (vec!["t-1".to_owned()], vec!["t-0".to_owned()])
         );
+    }
+
+    #[test]
+    fn a_partition_with_two_owners_is_revoked_from_both() {
+        let members =
+            [subscriber("a", &["t"], &[("t", 0)], 4), subscriber("b", &["t"], &[("t", 0)], 4)];
+        let shared = ClientSideAssignor::CooperativeSticky.assign(&members, &counts(&[("t", 1)]));
+        assert!(shared.values().all(Vec::is_empty), "{shared:?}");
     }
 
     /// Usually two rounds are enough: one revokes, the next assigns. If subscriptions differ, that

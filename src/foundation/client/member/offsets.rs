@@ -137,7 +137,8 @@ impl GroupMember {
                         positions.insert(partition, start);
                     }
                     CoordinatorResponseStatus::Fatal(error) => {
-                        self.fail(ConsumerError::from_code(&partition, error))
+                        self.fail(ConsumerError::from_code(&partition, error));
+                        return;
                     }
                     _ => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
                 }

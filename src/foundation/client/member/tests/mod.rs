@@ -305,6 +305,27 @@ fn cooperative(options: &mut GroupMemberClientOptions) {
 }
 
 #[test]
+fn a_member_that_fails_at_one_offset_is_not_assigned_the_other_partitions() {
+    let mut script = ScriptedMember::new(|_| {});
+    script.respond_find_coordinator(2);
+    script.respond_join(1, "range", &[], false);
+    script.respond_sync(&[0, 1]);
+    script.events();
+    let call = script.take_request("offsets", |request| matches!(request, Request::OffsetFetch(_)));
+    let allowed = OffsetFetchResponsePartitions::default();
+    let denied = OffsetFetchResponsePartitions::default()
+        .with_partition_index(1)
+        .with_error_code(ErrorCode::TopicAuthorizationFailed.code());
+    let orders = OffsetFetchResponseTopics::default()
+        .with_name(topic("orders"))
+        .with_partitions(vec![allowed, denied]);
+    let group = OffsetFetchResponseGroup::default().with_topics(vec![orders]);
+    let response = m::OffsetFetchResponse::default().with_groups(vec![group]);
+    script.respond(&call, Response::OffsetFetch(response));
+    assert_eq!(script.events(), [GroupMemberClientEvent::Lost(parts(&[0, 1]))]);
+}
+
+#[test]
 fn a_member_gets_an_id_joins_syncs_and_fetches_its_offsets() {
     let mut script = ScriptedMember::new(|_| {});
     script.respond_find_coordinator(2);
