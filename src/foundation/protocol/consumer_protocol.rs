@@ -132,7 +132,11 @@ fn take_partitions(from: &mut Bytes) -> Option<TopicPartitionList> {
     for _ in 0..from.try_get_i32().ok()? {
         let topic = take_string(from)?;
         for _ in 0..from.try_get_i32().ok()? {
-            found.push((topic.clone(), from.try_get_i32().ok()?));
+            let partition = from.try_get_i32().ok()?;
+            // No topic has a longer name, and a copy for each partition could take gigabytes.
+            if topic.len() <= crate::topic_names::MAX_NAME_LENGTH {
+                found.push((topic.clone(), partition));
+            }
         }
     }
     Some(found)
@@ -146,6 +150,13 @@ mod tests {
         ConsumerProtocolAssignment, ConsumerProtocolSubscription, TopicName,
     };
     use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+
+    #[test]
+    fn partitions_of_a_name_that_is_too_long_for_a_topic_are_left_out() {
+        let valid = ("orders".to_owned(), 1);
+        let assigned = vec![("x".repeat(250), 0), valid.clone()];
+        assert_eq!(decode_assignment(encode_assignment(&assigned)), Some(vec![valid]));
+    }
 
     fn owned() -> TopicPartitionList {
         vec![("clicks".to_owned(), 4), ("orders".to_owned(), 0), ("orders".to_owned(), 2)]

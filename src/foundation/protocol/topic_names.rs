@@ -1,7 +1,7 @@
 //! Kafka's rules for the names of topics (`Topic`): which are valid, and which are its own.
 
 /// The longest name (`Topic.MAX_NAME_LENGTH`).
-const MAX_NAME_LENGTH: usize = 249;
+pub(crate) const MAX_NAME_LENGTH: usize = 249;
 
 /// Whether a topic may have this name.
 ///

@@ -197,7 +197,7 @@ impl ParsedJournalSegment {
         let from_name =
             JournalChecksumSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
         let (format, seed, first_op) = match parse_header(head) {
-            Some((format, seed, first_op)) => (format, seed, Some(first_op)),
+            Some((format, seed, first_op)) => (format, seed, Some(first_op.min(LARGEST_OP))),
             // The name has no salt: the file is new and has no header yet, or the first format has
             // retired it by zeros.
             None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => {
@@ -389,11 +389,7 @@ impl JournalSegmentParser<'_> {
     fn parse_v2_frame(&self, at: usize) -> Option<JournalFrame> {
         let head = self.bytes.get(at..at.checked_add(END_MARK)?)?;
         let number = (&head[8..]).get_u64_le();
-        let is_plausible = match self.expected {
-            Some(expected) => (expected..expected + LARGEST_OP).contains(&number),
-            None => (1..LARGEST_OP).contains(&number),
-        };
-        if !is_plausible {
+        if !(self.expected.unwrap_or(1)..LARGEST_OP).contains(&number) {
             return None;
         }
 

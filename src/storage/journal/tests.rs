@@ -207,6 +207,14 @@ fn only_the_damaged_record_is_lost_and_it_is_reported() {
 }
 
 #[test]
+fn an_impossible_first_number_is_damage() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let segment = JournalSegment::create(directory.path(), 3, WriteSeq::MAX, None);
+    let replay = read(segment.expect("a segment").path());
+    assert!(replay.records.is_empty() && !replay.damage.is_empty());
+}
+
+#[test]
 fn a_truncated_file_is_detected() {
     let (_directory, segment) = write_segment(&ops());
     let bytes = std::fs::read(segment.path()).expect("readable");
