@@ -42,8 +42,8 @@ pub(super) fn keys_section() -> String {
     )
 }
 
-/// A table for each screen, with the keys that only it has, and one for each set of screens that
-/// share keys.
+/// A table for each screen, with the keys that only it has, and one table of the keys that several
+/// screens share.
 fn screen_keys_table() -> String {
     let mut rows: Vec<(Vec<&str>, Vec<String>)> = Vec::new();
     for sheet in pages::ALL {
@@ -55,7 +55,7 @@ fn screen_keys_table() -> String {
             let screens =
                 if screens.len() < SHARED_SCREENS_MIN { vec![sheet.name] } else { screens };
             let key =
-                format!("| {} | {} |\n", format_keys(key_label), format_effect(*requirement, help));
+                format!("| {} | {} |", format_keys(key_label), format_effect(*requirement, help));
             match rows.iter_mut().find(|(known, _)| *known == screens) {
                 Some((_, keys)) if keys.contains(&key) => {}
                 Some((_, keys)) => keys.push(key),
@@ -66,14 +66,20 @@ fn screen_keys_table() -> String {
 
     rows.sort_by_key(|(screens, _)| screens.len());
     let mut text = String::new();
+    let mut shared_rows = String::new();
     for (screens, keys) in rows {
-        let _ = write!(
-            text,
-            "\n## {}\n\n| key | effect |\n|---|---|\n{}",
-            screens.join(", "),
-            keys.concat()
-        );
+        if let [screen] = screens.as_slice() {
+            let own_rows = keys.join("\n");
+            let _ = writeln!(text, "\n## {screen}\n\n| key | effect |\n|---|---|\n{own_rows}");
+        } else {
+            for key in keys {
+                let _ = writeln!(shared_rows, "{key} {} |", screens.join(", "));
+            }
+        }
     }
+
+    text.push_str("\n## Several screens\n\n| key | effect | screens |\n|---|---|---|\n");
+    text.push_str(&shared_rows);
     text
 }
 
