@@ -2,7 +2,14 @@
 
 /// Whether each typed word is in one of the texts. An empty search matches everything.
 pub fn matches_search(query: &str, texts: &[&str]) -> bool {
-    let text = texts.join("\n").to_lowercase();
+    let mut text = texts.join("\n");
+    // Unicode's tables take most of the time of a long list, and an ASCII query needs none.
+    if query.is_ascii() {
+        text.make_ascii_lowercase();
+    } else {
+        text = text.to_lowercase();
+    }
+
     query.to_lowercase().split_whitespace().all(|word| text.contains(word))
 }
 
