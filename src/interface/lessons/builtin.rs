@@ -6,14 +6,14 @@ use kafkarium_base::spelling::nearest_name;
 use kafkarium_view::lesson_model::Lesson;
 use std::sync::{Arc, LazyLock};
 
-/// The name and text of each lesson, ordered by level.
+/// The name and text of each lesson, ordered by level, and within a level by subject.
 pub const BUILTIN_LESSONS: &[(&str, &str)] = &[
     ("what-kafka-is-for", include_str!("../../../demos/what-kafka-is-for.md")),
+    ("leader-failover", include_str!("../../../demos/leader-failover.md")),
     ("follow-one-record", include_str!("../../../demos/follow-one-record.md")),
+    ("price-of-acks", include_str!("../../../demos/price-of-acks.md")),
     ("cannot-connect", include_str!("../../../demos/cannot-connect.md")),
     ("keys-and-partitions", include_str!("../../../demos/keys-and-partitions.md")),
-    ("leader-failover", include_str!("../../../demos/leader-failover.md")),
-    ("price-of-acks", include_str!("../../../demos/price-of-acks.md")),
     ("record-too-large", include_str!("../../../demos/record-too-large.md")),
     ("one-to-four-consumers", include_str!("../../../demos/one-to-four-consumers.md")),
     ("hot-key", include_str!("../../../demos/hot-key.md")),
@@ -27,30 +27,45 @@ pub const BUILTIN_LESSONS: &[(&str, &str)] = &[
     ("offsets-gone", include_str!("../../../demos/offsets-gone.md")),
     ("compaction", include_str!("../../../demos/compaction.md")),
     ("renamed-on-friday", include_str!("../../../demos/renamed-on-friday.md")),
-    ("crash-and-shutdown", include_str!("../../../demos/crash-and-shutdown.md")),
-    ("leaders-pile-up", include_str!("../../../demos/leaders-pile-up.md")),
-    ("rolling-restart", include_str!("../../../demos/rolling-restart.md")),
-    ("expired-certificate", include_str!("../../../demos/expired-certificate.md")),
-    ("rolling-deployment", include_str!("../../../demos/rolling-deployment.md")),
-    ("acks-all-is-not-enough", include_str!("../../../demos/acks-all-is-not-enough.md")),
     ("slow-follower", include_str!("../../../demos/slow-follower.md")),
+    ("acks-all-is-not-enough", include_str!("../../../demos/acks-all-is-not-enough.md")),
+    ("crash-and-shutdown", include_str!("../../../demos/crash-and-shutdown.md")),
     ("all-replicas-down", include_str!("../../../demos/all-replicas-down.md")),
     ("unclean-election", include_str!("../../../demos/unclean-election.md")),
     ("power-cut", include_str!("../../../demos/power-cut.md")),
-    ("noisy-neighbour", include_str!("../../../demos/noisy-neighbour.md")),
-    ("disk-full", include_str!("../../../demos/disk-full.md")),
+    ("leaders-pile-up", include_str!("../../../demos/leaders-pile-up.md")),
+    ("rolling-restart", include_str!("../../../demos/rolling-restart.md")),
+    ("rolling-deployment", include_str!("../../../demos/rolling-deployment.md")),
+    ("expired-certificate", include_str!("../../../demos/expired-certificate.md")),
     ("add-a-broker", include_str!("../../../demos/add-a-broker.md")),
     ("kill-the-controller", include_str!("../../../demos/kill-the-controller.md")),
     ("lose-the-quorum", include_str!("../../../demos/lose-the-quorum.md")),
     ("a-zone-dies", include_str!("../../../demos/a-zone-dies.md")),
+    ("noisy-neighbour", include_str!("../../../demos/noisy-neighbour.md")),
+    ("disk-full", include_str!("../../../demos/disk-full.md")),
     ("the-group-that-died", include_str!("../../../demos/the-group-that-died.md")),
     ("five-alarms", include_str!("../../../demos/five-alarms.md")),
-    ("open-transaction", include_str!("../../../demos/open-transaction.md")),
-    ("ways-to-share", include_str!("../../../demos/ways-to-share.md")),
     ("zombie-leader", include_str!("../../../demos/zombie-leader.md")),
     ("leader-epochs", include_str!("../../../demos/leader-epochs.md")),
     ("wiped-disk", include_str!("../../../demos/wiped-disk.md")),
     ("split-vote", include_str!("../../../demos/split-vote.md")),
+    ("open-transaction", include_str!("../../../demos/open-transaction.md")),
+    ("ways-to-share", include_str!("../../../demos/ways-to-share.md")),
+];
+
+/// The headings of the list of lessons, each with the name of the first lesson below it.
+const SUBJECTS: &[(&str, &str)] = &[
+    ("Failover", "what-kafka-is-for"),
+    ("Producers", "cannot-connect"),
+    ("Consumers", "one-to-four-consumers"),
+    ("Delivery", "at-most-at-least"),
+    ("Stored data", "retention-overtakes"),
+    ("Failover", "slow-follower"),
+    ("Maintenance", "leaders-pile-up"),
+    ("Controllers", "kill-the-controller"),
+    ("Outages", "noisy-neighbour"),
+    ("Failover", "zombie-leader"),
+    ("Consumers", "open-transaction"),
 ];
 
 /// The name and text of each incident, from easy to hard. A name has the symptom, never the cause.
@@ -119,6 +134,20 @@ pub fn lesson(name: &str) -> Option<&'static Arc<Lesson>> {
     lessons_and_incidents().find(|lesson| lesson.name == name)
 }
 
+/// The heading of a shipped lesson within its level; `None` for an incident and any other name.
+pub fn lesson_subject(name: &str) -> Option<&'static str> {
+    let mut subject = None;
+    for (known, _) in BUILTIN_LESSONS {
+        if let Some((heading, _)) = SUBJECTS.iter().find(|(_, first)| first == known) {
+            subject = Some(*heading);
+        }
+        if *known == name {
+            return subject;
+        }
+    }
+    None
+}
+
 /// The built-in lesson that a mistyped name probably means.
 pub fn nearest_lesson_name(typed: &str) -> Option<&'static str> {
     if !(3..100).contains(&typed.len()) {
@@ -172,5 +201,26 @@ mod tests {
         let levels: Vec<_> =
             lessons().iter().map(|lesson| lesson.level.expect("a level")).collect();
         assert!(levels.is_sorted(), "{levels:?}");
+    }
+
+    #[test]
+    fn every_level_begins_with_failover_and_has_each_subject_once() {
+        let mut heading_count = 0;
+        for level in lessons().chunk_by(|one, next| one.level == next.level) {
+            let mut subjects = Vec::from_iter(level.iter().map(|one| lesson_subject(&one.name)));
+            subjects.dedup();
+
+            assert_eq!(subjects[0], Some("Failover"));
+            assert_eq!(BTreeSet::from_iter(&subjects).len(), subjects.len(), "{subjects:?}");
+            heading_count += subjects.len();
+        }
+        assert_eq!(heading_count, SUBJECTS.len(), "a heading names no lesson");
+        assert_eq!(lesson_subject("checkout-times-out"), None);
+    }
+
+    #[test]
+    fn a_beginner_meets_the_isr_in_the_second_lesson() {
+        let isr = crate::GLOSSARY.iter().find(|term| term.name == "ISR").expect("a term");
+        assert_eq!(isr.lesson, BUILTIN_LESSONS[1].0);
     }
 }

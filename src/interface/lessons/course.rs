@@ -61,8 +61,8 @@ pub const COURSES: [Course; 2] = [
         minutes: 45,
         items: &[
             define_lesson_item(6, "what-kafka-is-for", 0, 0),
-            define_lesson_item(9, "follow-one-record", 0, 0),
-            define_lesson_item(9, "leader-failover", 1, 1),
+            define_lesson_item(10, "leader-failover", 1, 1),
+            define_lesson_item(8, "follow-one-record", 0, 0),
             define_lesson_item(10, "price-of-acks", 0, 0),
             define_lesson_item(7, "one-to-four-consumers", 0, 0),
             define_text_item(4, "Questions"),
@@ -73,9 +73,9 @@ pub const COURSES: [Course; 2] = [
         minutes: 180,
         items: &[
             define_lesson_item(10, "what-kafka-is-for", 0, 0),
+            define_lesson_item(16, "leader-failover", 1, 1),
             define_lesson_item(14, "follow-one-record", 0, 0),
             define_lesson_item(10, "keys-and-partitions", 0, 0),
-            define_lesson_item(16, "leader-failover", 1, 1),
             define_text_item(10, "Break"),
             define_lesson_item(15, "price-of-acks", 0, 0),
             define_lesson_item(12, "acks-all-is-not-enough", 0, 1),

@@ -161,7 +161,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     ),
     define_term(
         "in sync",
-        "follow-one-record",
+        "leader-failover",
         "A replica is in sync while it keeps up with its leader.",
     ),
     define_term("ISR", "leader-failover", "The set of a partition's in-sync replicas."),
@@ -193,7 +193,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     ),
     define_term(
         "log",
-        "follow-one-record",
+        "leader-failover",
         "The records of a partition, in order. New ones are appended to the end.",
     ),
     define_term("member", "one-to-four-consumers", "A consumer that belongs to a consumer group."),
@@ -204,7 +204,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     ),
     define_term(
         "min.insync.replicas",
-        "follow-one-record",
+        "leader-failover",
         "The leader rejects a write with acks=all while fewer replicas than this are in sync.",
     ),
     define_term(

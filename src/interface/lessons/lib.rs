@@ -27,7 +27,7 @@ mod topics;
 mod variables;
 
 pub use builtin::{
-    BUILTIN_LESSONS, incidents, is_builtin, lesson, lessons, lessons_and_incidents,
+    BUILTIN_LESSONS, incidents, is_builtin, lesson, lesson_subject, lessons, lessons_and_incidents,
     nearest_lesson_name, next_lesson, parse_builtin,
 };
 pub use from_history::{OUTPUT_PLACEHOLDER, lesson_duration, lesson_from_history};
