@@ -8,7 +8,7 @@ use crate::cli::common::output;
 use crate::cli::exit::CliResult;
 use clap::Args;
 use kafkarium_lessons::course::{COURSES, Course, CourseItem, CourseItemKind};
-use kafkarium_lessons::{GLOSSARY, incidents, lessons};
+use kafkarium_lessons::{GLOSSARY, incidents, lesson_subject, lessons};
 use kafkarium_view::lesson_model::{Lesson, LessonAudience};
 use serde_json::{Value, json};
 use std::fmt::Write;
@@ -77,9 +77,9 @@ fn format_lessons() -> String {
     let mut text = String::new();
     let width = lessons().iter().map(|lesson| lesson.name.len()).max().unwrap_or(0);
     for &level in LessonAudience::ALL {
-        let of_level = lessons().iter().filter(|lesson| lesson.level == Some(level));
+        let of_level = Vec::from_iter(lessons().iter().filter(|one| one.level == Some(level)));
         let minutes: usize =
-            of_level.clone().map(|lesson| kafkarium_lessons::duration_minutes(lesson)).sum();
+            of_level.iter().map(|lesson| kafkarium_lessons::duration_minutes(lesson)).sum();
         writeln!(text, "For {}, {minutes} minutes in all:", level.name())
             .expect("a string takes everything");
         let describe = |lesson: &Lesson| {
@@ -90,8 +90,12 @@ fn format_lessons() -> String {
                 lesson.teaches
             )
         };
-        let rows = of_level.map(|lesson| (lesson.name.as_str(), describe(lesson)));
-        text.push_str(&format_definition_list(rows, width, "min  ".len() + 3));
+        let subject = |lesson: &Lesson| lesson_subject(&lesson.name).unwrap_or_default();
+        for section in of_level.chunk_by(|one, next| subject(one) == subject(next)) {
+            writeln!(text, "\n{}:", subject(section[0])).expect("a string takes everything");
+            let rows = section.iter().map(|lesson| (lesson.name.as_str(), describe(lesson)));
+            text.push_str(&format_definition_list(rows, width, "min  ".len() + 3));
+        }
         text.push('\n');
     }
 
@@ -211,5 +215,12 @@ mod tests {
             format_lessons().contains("\nwhat-kafka-is-for ")
                 && format_glossary().contains("\nISR ")
         );
+    }
+
+    #[test]
+    fn each_level_has_headings_by_subject() {
+        let text = format_lessons();
+        assert_eq!(text.matches(" minutes in all:\n\nFailover:\n").count(), 3, "{text}");
+        assert!(text.contains("\n\nProducers:\ncannot-connect "), "{text}");
     }
 }

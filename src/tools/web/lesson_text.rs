@@ -9,7 +9,7 @@ use kafkarium_command::parse_line;
 use kafkarium_tui::model::Model;
 use kafkarium_tui::pen::StyledText;
 use kafkarium_tui::screen::Screen;
-use kafkarium_tui::screens::learn::list::{lesson_summary, section_label};
+use kafkarium_tui::screens::learn::list::{lesson_summary, section_heading};
 use kafkarium_tui::screens::learn::text::{
     MonospaceRow, RenderedLesson, UNWRAPPED_WIDTH, choice_letter,
 };
@@ -35,7 +35,7 @@ pub(crate) fn lesson_list(model: &Model) -> Vec<LessonListEntry> {
         name: lesson.name.clone(),
         title: lesson.title.clone(),
         summary: lesson_summary(lesson),
-        section: section_label(lesson),
+        section: section_heading(lesson),
         result: match model.learn.scores.get(lesson.name.as_str()) {
             None => String::new(),
             Some((_, 0)) => "✓".to_owned(),

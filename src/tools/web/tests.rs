@@ -237,6 +237,9 @@ fn a_link_restores_the_screen() {
 fn the_list_of_lessons_follows_the_search_and_the_keys() {
     let mut page = TestPage::open("seed=1&screen=learn", false);
     assert_eq!(page.state.lessons.len(), kafkarium_lessons::lessons_and_incidents().count());
+    let sections = [0, 4, page.state.lessons.len() - 1].map(|at| &*page.state.lessons[at].section);
+    assert_eq!(sections, ["Failover for beginners", "Producers for beginners", "incidents"]);
+
     page.send(json!({ "type": "search", "text": "acks" }));
     page.send(json!({ "type": "text", "text": "j" }));
     let second = page.state.lessons[1].clone();

@@ -119,6 +119,10 @@ fn the_list_of_lessons_and_what_was_read_of_it() {
         &mut buffer,
     );
     assert_shows(&screenshot::to_text(&buffer), &["✓ The leader dies", "Lessons"]);
+    for (heading, title) in [("Failover", "What Kafka is for"), ("Producers", "I cannot connect")] {
+        let text = screenshot::to_text(&buffer);
+        assert!(text.lines().any(|row| row.contains(heading) && row.contains(title)), "{text}");
+    }
     // A double click opens what is under it.
     let row = screenshot::to_text(&buffer)
         .lines()

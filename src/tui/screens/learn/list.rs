@@ -1,4 +1,4 @@
-//! The list of lessons, in their order.
+//! The list of lessons, in their order. The heading of a subject stands beside its first lesson.
 
 use super::LearnScreen;
 use crate::glyphs;
@@ -8,7 +8,7 @@ use crate::numbers::pluralize;
 use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
-use kafkarium_lessons::lessons_and_incidents;
+use kafkarium_lessons::{lesson_subject, lessons_and_incidents};
 use kafkarium_view::lesson_model::Lesson;
 use ratatui::layout::Rect;
 
@@ -27,21 +27,45 @@ pub(super) static LESSONS: ListSpec = ListSpec {
     },
 };
 
-fn lesson_columns(screen: &LearnScreen) -> Vec<Column<'_, &'static Lesson>> {
+struct LessonRow {
+    /// Empty unless the row is the first of its subject.
+    heading: &'static str,
+    lesson: &'static Lesson,
+}
+
+/// The lessons that match the filter.
+fn lesson_rows(screen: &LearnScreen) -> Vec<LessonRow> {
+    let mut rows = Vec::new();
+    let mut section_above = None;
+    for lesson in screen.matching_lessons() {
+        let (subject, level) = match lesson_subject(&lesson.name) {
+            Some(subject) => (subject, lesson.level),
+            None => ("Incidents", None),
+        };
+        let heading = if section_above == Some((subject, level)) { "" } else { subject };
+        section_above = Some((subject, level));
+        rows.push(LessonRow { heading, lesson });
+    }
+    rows
+}
+
+fn lesson_columns(screen: &LearnScreen) -> Vec<Column<'_, LessonRow>> {
     let score = |lesson: &Lesson| screen.scores.get(lesson.name.as_str());
 
     vec![
-        Column::number("", |lesson: &&Lesson| {
+        Column::word("", |row: &LessonRow| Cell::new(row.heading, ColorRole::Text).bold_if(true))
+            .priority(2),
+        Column::number("", |&LessonRow { lesson, .. }| {
             let number =
                 lessons_and_incidents().position(|other| other.name == lesson.name).unwrap_or(0)
                     + 1;
             Cell::new(number.to_string(), ColorRole::Dim)
         }),
-        Column::name("", move |lesson: &&'static Lesson| {
+        Column::name("", move |&LessonRow { lesson, .. }| {
             let glyph = if score(lesson).is_some() { glyphs::DONE } else { " " };
             Cell::new(lesson.title.as_str(), ColorRole::Text).with_glyph(glyph, ColorRole::Sync)
         }),
-        Column::word("", move |lesson: &&Lesson| match score(lesson) {
+        Column::word("", move |&LessonRow { lesson, .. }| match score(lesson) {
             Some((right, answered @ 1..)) => {
                 Cell::new(format!("{right} of {answered} right"), ColorRole::Dim)
             }
@@ -61,7 +85,7 @@ pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: S
         stack(body, [(1, DESCRIPTION_ROWS), (0, u16::MAX)])
     };
 
-    List::new(lesson_columns(screen), screen.matching_lessons())
+    List::new(lesson_columns(screen), lesson_rows(screen))
         .with_cursor(&screen.list, screen.list.index)
         .interactive(&LESSONS, ListFocus::Focused)
         .titled(Panel::new("Lessons"))
@@ -72,10 +96,18 @@ pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: S
 }
 
 /// The level of a lesson, or that it is an incident.
-pub fn section_label(lesson: &Lesson) -> String {
+fn section_label(lesson: &Lesson) -> String {
     match (&lesson.incident, lesson.level) {
         (Some(_), _) => "incidents".to_owned(),
         (None, level) => level.map_or_else(String::new, |level| format!("for {}", level.name())),
+    }
+}
+
+/// The level and the subject of a lesson as one heading, or that it is an incident.
+pub fn section_heading(lesson: &Lesson) -> String {
+    match lesson_subject(&lesson.name) {
+        Some(subject) => format!("{subject} {}", section_label(lesson)),
+        None => section_label(lesson),
     }
 }
 
