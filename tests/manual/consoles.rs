@@ -11,7 +11,7 @@ type Promise = (&'static str, &'static str);
 const ESCAPE: &str = "\x1b[27u";
 
 /// The commands in their order. One that starts a cluster ends the earlier ones.
-const CONSOLES: [(&str, &[Promise]); 5] = [
+const CONSOLES: [(&str, &[Promise]); 6] = [
     (
         "kafkarium",
         &[
@@ -35,6 +35,7 @@ const CONSOLES: [(&str, &[Promise]); 5] = [
         ],
     ),
     ("kafkarium attach -b HOST:PORT", &[("", "orders-app")]),
+    ("kafkarium play what-kafka-is-for", &[("", "continue")]),
     ("kafkarium play leader-failover", &[("", "continue")]),
     ("kafkarium up --compose compose.yaml", &[("", "invoices")]),
     ("kafkarium --empty --data shop", &[("", "9092")]),
