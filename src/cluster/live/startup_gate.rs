@@ -10,9 +10,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 
-/// The pauses after which a connection that waits is checked again. A table of sockets that changes
-/// while it is read can lack a row.
+/// The pauses after which the other end of a connection is looked for again. A table of sockets
+/// that changes while it is read can lack a row.
 const RECHECK_DELAYS: [Duration; 3] =
     [Duration::from_millis(20), Duration::from_millis(200), Duration::from_secs(2)];
 
@@ -56,32 +57,53 @@ impl StartupGate {
 
     /// Returns when the connection may pass.
     pub(crate) async fn wait_admitted(&self, stream: &TcpStream) {
+        if !self.is_closed() {
+            return;
+        }
+        let (Ok(client), Ok(broker)) = (stream.peer_addr(), stream.local_addr()) else { return };
+
+        // The table of sockets is expensive, so it is not read again for each admitted process.
+        let has_admitted_owner = async {
+            match find_client_socket(client, broker).await {
+                Some(inode) => self.wait_for_owner(inode).await,
+                None => std::future::pending().await,
+            }
+        };
+        let is_open = async { drop(self.admitted.subscribe().wait_for(Option::is_none).await) };
+        tokio::select! {
+            () = has_admitted_owner => {}
+            () = is_open => {}
+        }
+    }
+
+    /// Returns when an admitted process has the socket with this inode, or the gate is open.
+    async fn wait_for_owner(&self, inode: u64) {
         let mut changes = self.admitted.subscribe();
-        let mut delays = RECHECK_DELAYS.into_iter();
         loop {
             let Some(pids) = *changes.borrow_and_update() else { return };
-            let (Ok(client), Ok(broker)) = (stream.peer_addr(), stream.local_addr()) else {
-                return;
+            let has_socket = move || {
+                pids.into_iter().flat_map(procfs::sockets_of_process).any(|own| own == inode)
             };
-            if tokio::task::spawn_blocking(move || is_connection_of(pids, client, broker))
-                .await
-                .unwrap_or(true)
+            if spawn_blocking(has_socket).await.unwrap_or(true) || changes.changed().await.is_err()
             {
                 return;
             }
-
-            // Both results lead to another check.
-            let _ = tokio::time::timeout(delays.next().unwrap_or(Duration::MAX), changes.changed())
-                .await;
         }
     }
 }
 
-/// Whether one of the processes has the client's end of a connection.
-fn is_connection_of(pids: [u32; 2], client: SocketAddr, broker: SocketAddr) -> bool {
+/// The inode of the client's end of a connection. `None` for a client on another machine, or in
+/// another network namespace.
+async fn find_client_socket(client: SocketAddr, broker: SocketAddr) -> Option<u64> {
     let ends = (canonical_address(client), canonical_address(broker));
-    let socket =
-        procfs::tcp_sockets().into_iter().find(|socket| (socket.local, socket.remote) == ends);
-    let Some(socket) = socket else { return false };
-    pids.into_iter().flat_map(procfs::sockets_of_process).any(|inode| inode == socket.inode)
+    let find =
+        move || procfs::tcp_sockets().into_iter().find(|one| (one.local, one.remote) == ends);
+
+    let mut delays = RECHECK_DELAYS.into_iter();
+    loop {
+        if let Ok(Some(socket)) = spawn_blocking(find).await {
+            return Some(socket.inode);
+        }
+        tokio::time::sleep(delays.next()?).await;
+    }
 }
