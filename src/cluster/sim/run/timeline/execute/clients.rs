@@ -210,7 +210,9 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
 
     fn consume_until_done(&mut self, consume: &ConsumeOptions, _: &Caller) -> Reply {
         let now = self.0.now();
-        let current_broker = super::find_current_broker(self.0, &consume.topic);
+        // A wait for a silent broker would end the moment that the command is to show.
+        let first_broker = super::find_current_broker(self.0, &consume.topic)
+            .or_else(|| super::running_brokers(self.0.world()).next());
         let world = &mut self.0.run_mut().world;
         let options =
             match ConsumeJobOptions::from_command(consume, Entrance::Language, wall_time(now).0) {
@@ -221,7 +223,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let job = ConsumeJob::new(options, sink, || world.rng().uuid().to_string(), now);
 
         let role = SimClientRole::Command(SimWorkloadClient::Reader(Box::new(job)));
-        let id = add_client_with_first_broker(world, role, current_broker);
+        let id = add_client_with_first_broker(world, role, first_broker);
         let Some(SimWorkloadClient::Reader(mut job)) = run_until_client_done(self.0, id) else {
             return Reply::failed("the reader ended without a result");
         };

@@ -232,6 +232,11 @@ pub(super) fn find_current_broker(timeline: &SimTimeline, topic: &str) -> Option
     Some(BrokerId(source.node_id.0))
 }
 
+/// The brokers that are neither down nor suspended, by id.
+fn running_brokers(world: &World) -> impl Iterator<Item = BrokerId> {
+    world.brokers().filter(|(_, node)| node.power == SimProcessState::On).map(|(id, _)| *id)
+}
+
 fn is_suspended(world: &World, broker: BrokerId) -> bool {
     world.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Suspended)
 }
@@ -258,11 +263,7 @@ impl SimTransport<'_> {
         timeout_ms: u64,
     ) -> Result<Response, ClientRequestError> {
         let world = self.timeline.world();
-        let running: Vec<BrokerId> = world
-            .brokers()
-            .filter(|(_, node)| node.power == SimProcessState::On)
-            .map(|(id, _)| *id)
-            .collect();
+        let running = Vec::from_iter(running_brokers(world));
         let broker = match to {
             DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)
                 if world.broker_ids().contains(&broker) =>

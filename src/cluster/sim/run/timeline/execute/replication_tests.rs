@@ -68,6 +68,27 @@ fn a_replica_that_is_wiped_after_a_restart_does_not_erase_the_last_copy() {
 }
 
 #[test]
+fn a_command_that_only_looks_does_not_wait_for_a_suspended_follower() {
+    // Clients ask the broker with the lowest id first.
+    for follower in [1, 3] {
+        let script = format!(
+            "topic create orders --assignment 2:1:3
+            produce orders --count 10
+            produce orders --rate 100/s
+            pass 1s
+            suspend {follower}
+            topic describe orders
+            topic list
+            consume orders
+            expect isr orders-0 = 1,2,3
+            wait isr orders-0 = 2,{} --within 10s",
+            4 - follower
+        );
+        run_script(DEDICATED, Timing::Lab, &script);
+    }
+}
+
+#[test]
 fn each_corrupt_batch_of_an_only_replica_is_a_loss_and_breaks_no_rule() {
     let script = "topic create orders --assignment 1
         produce orders --value one
