@@ -28,13 +28,14 @@ use kafkarium_protocol::consumer_protocol::{
     ConsumerSubscription, decode_assignment, encode_assignment, encode_subscription,
 };
 use kafkarium_protocol::error::ErrorCode;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -124,7 +125,7 @@ struct BenchMember {
 
 impl BenchMember {
     fn set_owned(&self, owned: Partitions) {
-        self.owned.lock().expect("no member fails")[self.number] = owned;
+        self.owned.lock()[self.number] = owned;
     }
 
     fn is_over(&self) -> bool {
@@ -150,7 +151,7 @@ fn time_to_stable(group: &str, run: fn(BenchMember)) -> Duration {
     let members: Vec<_> =
         places.into_iter().map(|bench_member| thread::spawn(move || run(bench_member))).collect();
     wait_until("the group has settled", || {
-        let owned = owned.lock().expect("no member fails");
+        let owned = owned.lock();
         owned.iter().all(|places| places.len() == PARTITIONS_PER_MEMBER)
             && owned.iter().flatten().collect::<BTreeSet<_>>().len() == PARTITIONS
     });

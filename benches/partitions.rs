@@ -25,13 +25,14 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::records::BatchBuilder;
+use parking_lot::Mutex;
 use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -103,7 +104,7 @@ impl Measurement {
         let start_after_kill = cluster.start(false);
         wait_until("every partition is in sync", || is_fully_replicated(&all));
         let failover = cluster.measure_failover();
-        let more_controllers = cluster.controllers.lock().expect("whole").len() - 3;
+        let more_controllers = cluster.controllers.lock().len() - 3;
         cluster.stop(Signal::KILL);
         Measurement {
             partitions,
@@ -190,10 +191,7 @@ impl<'a> Cluster<'a> {
                 let event: serde_json::Value =
                     serde_json::from_str(&line).expect("a JSON object a line");
                 if event["to"] == "leader" {
-                    controllers
-                        .lock()
-                        .expect("whole")
-                        .push(event["broker"].as_i64().expect("a broker"));
+                    controllers.lock().push(event["broker"].as_i64().expect("a broker"));
                 }
             }
         });
@@ -244,7 +242,7 @@ impl<'a> Cluster<'a> {
     /// Kills a leader that is not the controller. Returns the time until its partition accepts a
     /// record again.
     fn measure_failover(&self) -> Duration {
-        let controller = *self.controllers.lock().expect("whole").last().expect("there is one");
+        let controller = *self.controllers.lock().last().expect("there is one");
         // After a start one broker leads everything for a moment.
         let led_by_another = || {
             let found = metadata(&[PROBE_TOPIC]).ok()?;

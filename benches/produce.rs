@@ -24,8 +24,9 @@ use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::{BatchBuilder, Compression};
 use kafkarium_storage::{BrokerStore, Durability, StorageThreadEvent, StoreOptions};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, Mutex};
 
 const MB: usize = 1_000_000;
 /// What a broker writes at once, in bytes.
@@ -118,7 +119,7 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
     let directory = tempfile::tempdir().expect("a directory");
     let (sender, notes) = channel();
     let sender = Mutex::new(sender);
-    let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
+    let notify = Arc::new(move |note| drop(sender.lock().send(note)));
     let options = StoreOptions { durability: Durability::Process, ..StoreOptions::default() };
     let mut store = BrokerStore::open(directory.path(), options, notify).expect("opens");
     let mut random = Prng::new(1);

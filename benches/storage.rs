@@ -10,8 +10,9 @@ use kafkarium_engine::io::{LogReader, LogStore, StorageOp};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_storage::{BrokerStore, Durability, MemoryStore, StorageThreadEvent, StoreOptions};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 const PARTITIONS: u64 = 6;
@@ -54,7 +55,7 @@ fn measure(durability: Durability, size: usize, megabytes: usize) -> (Duration, 
 fn write(durability: Durability, directory: &std::path::Path, body: &Bytes, count: usize) {
     let (sender, notes) = channel();
     let sender = Mutex::new(sender);
-    let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
+    let notify = Arc::new(move |note| drop(sender.lock().send(note)));
     let options = StoreOptions { durability, ..StoreOptions::default() };
     let mut store = match durability {
         Durability::Memory => BrokerStore::in_memory(MemoryStore::new(None), &options, notify),

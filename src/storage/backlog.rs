@@ -27,7 +27,7 @@ use crate::journal::{
     GROWTH_BYTES, JournalEncoder, JournalSegment, JournalSegmentFile, SyncedJournalPosition,
 };
 use crate::load_meter::{ClientLoadLevel, LOAD_WINDOW, StorageLoadMeter};
-use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
+use crate::{StoreOptions, WriteSeq, files};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
 use std::collections::{HashMap, VecDeque};
@@ -273,7 +273,7 @@ impl WriteAheadJournal {
         // The write that requires the sync is here.
         self.current.sync()?;
         self.first_unsynced_at = None;
-        for segment in lock_unpoisoned(&shared.flushing).iter_mut() {
+        for segment in shared.flushing.lock().iter_mut() {
             sync(segment)?;
         }
         for segment in self.segments_mut() {

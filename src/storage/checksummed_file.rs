@@ -12,7 +12,7 @@
 //! and no data.
 
 use crate::files::{self, DataFile};
-use crate::lock_unpoisoned;
+use parking_lot::Mutex;
 use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
 use std::collections::BTreeSet;
@@ -20,7 +20,6 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 /// What a checksum covers, in bytes: redb's smallest page.
 pub(crate) const BLOCK_BYTES: usize = 4096;
@@ -285,16 +284,14 @@ impl StorageBackend for ChecksummedFile {
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.file.read(offset, out)?;
-        if offset.is_multiple_of(BLOCK_BYTES as u64)
-            && !lock_unpoisoned(&self.sums).matches(offset, out)
-        {
+        if offset.is_multiple_of(BLOCK_BYTES as u64) && !self.sums.lock().matches(offset, out) {
             out.fill(0);
         }
         Ok(())
     }
 
     fn set_len(&self, len: u64) -> Result<(), BackendError> {
-        let mut sums = lock_unpoisoned(&self.sums);
+        let mut sums = self.sums.lock();
         let before = sums.by_block.len();
         let blocks = block_index(len);
         sums.by_block.resize(blocks, 0);
@@ -309,7 +306,7 @@ impl StorageBackend for ChecksummedFile {
     }
 
     fn sync_data(&self) -> Result<(), BackendError> {
-        let mut sums = lock_unpoisoned(&self.sums);
+        let mut sums = self.sums.lock();
         sums.write_dirty_pages(&self.sums_file)?;
         if std::mem::take(&mut sums.is_unsynced) {
             self.sums_file.as_file().sync_data()?;
@@ -319,7 +316,7 @@ impl StorageBackend for ChecksummedFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        let mut sums = lock_unpoisoned(&self.sums);
+        let mut sums = self.sums.lock();
         if offset < BLOCK_BYTES as u64 && data.len() < BLOCK_BYTES {
             // This write makes earlier ones reachable.
             sums.write_dirty_pages(&self.sums_file)?;
@@ -332,7 +329,7 @@ impl StorageBackend for ChecksummedFile {
     }
 
     fn close(&self) -> Result<(), BackendError> {
-        lock_unpoisoned(&self.sums).write_dirty_pages(&self.sums_file)?;
+        self.sums.lock().write_dirty_pages(&self.sums_file)?;
         self.file.close()
     }
 

@@ -6,12 +6,12 @@ use crate::journal::{JournalSegmentHeader, corrupt_segment_tail};
 use crate::recovery::segment_paths;
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::tail::{InMemoryLogTail, LogStoreCache};
-use crate::{StoreError, StoreOptions, WriteSeq, dirs, lock_unpoisoned};
+use crate::{StoreError, StoreOptions, WriteSeq, dirs};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
+use parking_lot::Mutex;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The batches that were damaged in the database of a running broker, as long as its cache has an
@@ -43,7 +43,7 @@ impl CorruptedCachedBatch {
 impl CorruptedCachedBatches {
     /// Adds a batch that was damaged when the writes up to `flushed` were in the database.
     pub(crate) fn add(&self, log: LogId, base_offset: i64, flushed: WriteSeq) {
-        let mut batches = lock_unpoisoned(&self.batches);
+        let mut batches = self.batches.lock();
         batches.push(CorruptedCachedBatch { log, base_offset, flushed });
         self.has_batches.store(true, Ordering::Release);
     }
@@ -59,7 +59,7 @@ impl CorruptedCachedBatches {
             return None;
         }
 
-        let batches = lock_unpoisoned(&self.batches);
+        let batches = self.batches.lock();
         let of_log = batches.iter().filter(|batch| batch.log == log);
         let cached = of_log.filter_map(|batch| batch.cached_offsets(tail));
         cached.filter(|offsets| offsets.end > from).min_by_key(|offsets| offsets.start)
@@ -71,7 +71,7 @@ impl CorruptedCachedBatches {
             return;
         }
 
-        let mut batches = lock_unpoisoned(&self.batches);
+        let mut batches = self.batches.lock();
         batches.retain(|batch| {
             cache.log(batch.log).is_some_and(|tail| batch.cached_offsets(tail).is_some())
         });

@@ -9,10 +9,7 @@
 
 use crate::disk::DiskStore;
 use crate::memory::unknown_log_error;
-use crate::{
-    CrashKind, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, files,
-    lock_unpoisoned,
-};
+use crate::{CrashKind, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, files};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_engine::io::{
@@ -20,10 +17,11 @@ use kafkarium_engine::io::{
 };
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogDirNumber, LogId};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The named value with the number of directories.
@@ -185,7 +183,7 @@ impl MultiDirStore {
         Arc::new(move |event| match event {
             StorageThreadEvent::Persisted { seq } => {
                 // Reported under the lock, so that the numbers arrive in order.
-                let mut progress = lock_unpoisoned(&progress);
+                let mut progress = progress.lock();
                 if let Some(seq) = progress.mark_persisted(dir.index(), seq) {
                     notify(StorageThreadEvent::Persisted { seq });
                 }
@@ -203,14 +201,14 @@ impl MultiDirStore {
             .filter(|index| std::mem::take(&mut self.written[*index]))
             .collect();
         {
-            let mut progress = lock_unpoisoned(&self.progress);
+            let mut progress = self.progress.lock();
             progress.last = seq;
             written.iter().for_each(|index| progress.waiting[*index].push_back(seq));
         }
         let mut is_safe = false;
         for index in written {
             if self.stores[index].persist(seq, sync) {
-                is_safe |= lock_unpoisoned(&self.progress).mark_persisted(index, seq) == Some(seq);
+                is_safe |= self.progress.lock().mark_persisted(index, seq) == Some(seq);
             }
         }
         is_safe
@@ -320,8 +318,7 @@ mod tests {
     fn open(directory: &Path) -> (MultiDirStore, Receiver<StorageThreadEvent>) {
         let (sender, events) = channel();
         let sender = Mutex::new(sender);
-        let notify: StoreEventCallback =
-            Arc::new(move |event| drop(lock_unpoisoned(&sender).send(event)));
+        let notify: StoreEventCallback = Arc::new(move |event| drop(sender.lock().send(event)));
         let options = StoreOptions { log_dirs: 3, ..StoreOptions::default() };
         (MultiDirStore::open(directory, &options, &notify).expect("opens"), events)
     }

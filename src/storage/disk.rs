@@ -16,13 +16,13 @@ use crate::overlay::LogReadSource;
 use crate::read_limit::ReadLimit;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
-use crate::storage_thread::{JournalJob, JournalThread, JournalThreadProgress};
+use crate::storage_thread::{JournalJob, JournalThread, JournalThreadProgress, SharedJournal};
 use crate::tail::{
     InMemoryLogTail, JournalOnlyBatch, LogStoreCache, collect_within_max_bytes, visit_headers,
 };
 use crate::{
     CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions,
-    WriteSeq, batch_size, lock_unpoisoned, panic_message,
+    WriteSeq, batch_size, panic_message,
 };
 use bytes::Bytes;
 use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
@@ -32,9 +32,9 @@ use std::io;
 use std::ops::{ControlFlow, Range};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -59,7 +59,7 @@ pub(crate) struct DiskStore {
     was_clean: bool,
     database: Arc<LogDatabase>,
     shared: Arc<DiskStoreShared>,
-    journal: Arc<Mutex<WriteAheadJournal>>,
+    journal: Arc<SharedJournal>,
     jobs: Sender<JournalJob>,
     threads: Vec<JoinHandle<()>>,
     notify: StoreEventCallback,
@@ -106,7 +106,7 @@ impl DiskStore {
             last_op,
             last_op_by_log,
         );
-        let journal = Arc::new(Mutex::new(journal));
+        let journal = Arc::new(SharedJournal::new(journal));
 
         let (jobs, jobs_receiver) = channel();
         let (tasks, tasks_receiver) = channel();
@@ -192,7 +192,7 @@ impl DiskStore {
             return Err(ops);
         }
 
-        let Ok(mut journal) = self.journal.try_lock() else { return Err(ops) };
+        let Some(mut journal) = self.journal.try_lock() else { return Err(ops) };
         if journal.unflushed_bytes() > INLINE_BACKLOG_BYTES {
             return Err(ops);
         }
@@ -224,12 +224,8 @@ impl DiskStore {
     /// The disk's error.
     pub(crate) fn sync_at_start(&mut self) -> Result<(), StoreError> {
         let ops = std::mem::take(&mut self.unpersisted);
-        let written = lock_unpoisoned(&self.journal).append(
-            ops,
-            FsyncScope::Votes,
-            &self.options,
-            &self.shared,
-        );
+        let written =
+            self.journal.lock().append(ops, FsyncScope::Votes, &self.options, &self.shared);
         drop(self.jobs.send(JournalJob::Wake));
         written.map_err(|error| StoreError::Io { path: self.directory.clone(), error })
     }
@@ -269,8 +265,8 @@ impl DiskStore {
             CrashKind::Kill => self.shared.journaled_op.load(Ordering::Acquire),
             CrashKind::PowerLoss => {
                 let failed = |error| StoreError::Io { path: self.directory.clone(), error };
-                let mut flushing = lock_unpoisoned(&self.shared.flushing);
-                let mut journal = lock_unpoisoned(&self.journal);
+                let mut flushing = self.shared.flushing.lock();
+                let mut journal = self.journal.lock();
                 let synced = self.shared.synced_op.load(Ordering::Acquire);
                 // Writes before synced votes count as written by the operating system in time.
                 let segments = flushing.iter_mut().chain(journal.segments_mut());
@@ -661,6 +657,7 @@ mod tests {
     use crate::StorageThreadEvent;
     use kafkarium_protocol::ids::{PartitionId, TopicId};
     use kafkarium_protocol::records::BatchBuilder;
+    use parking_lot::Mutex;
     use std::sync::mpsc::channel;
 
     fn open(directory: &Path) -> (DiskStore, std::sync::mpsc::Receiver<StorageThreadEvent>) {
@@ -673,7 +670,7 @@ mod tests {
             ..StoreOptions::default()
         };
         let sender = Mutex::new(sender);
-        let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
+        let notify = Arc::new(move |note| drop(sender.lock().send(note)));
         (DiskStore::open(directory, options, notify).expect("opens"), events)
     }
 
@@ -736,7 +733,7 @@ mod tests {
                 );
             }
             assert!(
-                lock_unpoisoned(&store.journal).is_empty(),
+                store.journal.lock().is_empty(),
                 "a segment without writes would hide those of the next"
             );
         }

@@ -13,9 +13,9 @@
 //! Not here: the injected fault `disk full` (`faults.rs`), and returning space (`reclaim.rs`).
 
 use crate::{StoreOptions, files};
+use parking_lot::{Mutex, MutexGuard};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, TryLockError};
 
 /// The reserve for each broker on a disk, in bytes: a segment of the journal, and its copy in the
 /// database.
@@ -34,11 +34,7 @@ static LARGE_WRITE: Mutex<()> = Mutex::new(());
 
 /// The right to a large write, if no other store has it.
 pub(crate) fn try_lock_large_write() -> Option<MutexGuard<'static, ()>> {
-    match LARGE_WRITE.try_lock() {
-        Ok(guard) => Some(guard),
-        Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
-        Err(TryLockError::WouldBlock) => None,
-    }
+    LARGE_WRITE.try_lock()
 }
 
 /// A disk that is too full for new records.

@@ -10,9 +10,9 @@ use crate::corruption::CorruptedCachedBatches;
 use crate::disk_space::DiskSpaceMonitor;
 use crate::journal::{JournalIndex, JournalSegment};
 use crate::start_offsets::UnflushedLogStartOffsets;
-use crate::{StorageThreadEvent, StoreEventCallback, WriteSeq, lock_unpoisoned};
+use crate::{StorageThreadEvent, StoreEventCallback, WriteSeq};
+use parking_lot::Mutex;
 use std::io;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -86,7 +86,7 @@ impl DiskStoreShared {
 
     /// Why the disk has failed, if it has.
     pub(crate) fn failure_reason(&self) -> Option<String> {
-        lock_unpoisoned(&self.failed).clone()
+        self.failed.lock().clone()
     }
 
     /// Records that the disk has failed, and reports it once.
@@ -94,7 +94,7 @@ impl DiskStoreShared {
         if self.is_killed() || self.has_failed.swap(true, Ordering::AcqRel) {
             return;
         }
-        *lock_unpoisoned(&self.failed) = Some(reason.to_owned());
+        *self.failed.lock() = Some(reason.to_owned());
         notify(StorageThreadEvent::Failed { reason: reason.to_owned() });
     }
 

@@ -6,12 +6,12 @@
 //! delegation tokens. Other modules change a data folder only through this one (the test `tidy`
 //! checks it).
 
-use crate::lock_unpoisoned;
+use parking_lot::{Mutex, RwLock};
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 /// The permission bits of a file's group and of other users.
 const GROUP_AND_OTHERS: u32 = 0o077;
@@ -77,21 +77,18 @@ pub fn simulate_disk(
 }
 
 fn add_hook(folder: &Path, hook: TestHook) -> DirectoryWatchGuard {
-    TEST_HOOKS.write().unwrap_or_else(PoisonError::into_inner).push((folder.to_owned(), hook));
+    TEST_HOOKS.write().push((folder.to_owned(), hook));
     DirectoryWatchGuard(folder.to_owned())
 }
 
 fn hook_of(path: &Path) -> Option<TestHook> {
-    let hooks = TEST_HOOKS.read().unwrap_or_else(PoisonError::into_inner);
+    let hooks = TEST_HOOKS.read();
     hooks.iter().find(|(folder, _)| path.starts_with(folder)).map(|(_, hook)| hook.clone())
 }
 
 impl Drop for DirectoryWatchGuard {
     fn drop(&mut self) {
-        TEST_HOOKS
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .retain(|(folder, _)| *folder != self.0);
+        TEST_HOOKS.write().retain(|(folder, _)| *folder != self.0);
     }
 }
 
@@ -128,7 +125,7 @@ fn run_removal(path: &Path, call: impl FnOnce() -> io::Result<()>) -> io::Result
 
 fn run_with_hook<T>(hook: Option<TestHook>, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let Some(TestHook::Observer(observer)) = hook else { return call() };
-    let mut observer = lock_unpoisoned(&observer);
+    let mut observer = observer.lock();
     let result = call();
     observer();
     result
@@ -177,7 +174,7 @@ pub(super) fn create_reserve_file(data_folder: &Path, bytes: u64) -> io::Result<
 pub(super) fn release_reserve_file(path: &Path) {
     // A removal frees the name before the space, so other threads wait for its end.
     static REMOVAL: Mutex<()> = Mutex::new(());
-    let _removal = lock_unpoisoned(&REMOVAL);
+    let _removal = REMOVAL.lock();
     let mut candidates =
         path.ancestors().take(DEPTH_MAX + 1).map(|folder| folder.join(RESERVE_FILE));
     if let Some(file) = candidates.find(|file| file.exists()) {

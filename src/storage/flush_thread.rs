@@ -14,7 +14,7 @@ use crate::full_segment::JournalFlushBatch;
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::start_offsets::SyncedLogStarts;
 use crate::storage_thread::JournalJob;
-use crate::{StoreEventCallback, files, lock_unpoisoned, reclaim};
+use crate::{StoreEventCallback, files, reclaim};
 use kafkarium_protocol::ids::LogId;
 use std::collections::BTreeMap;
 use std::io;
@@ -103,7 +103,7 @@ impl FlushThread {
         let bytes = flush.bytes;
         match self.commit_writes(flush) {
             Ok(()) => {
-                let segments = std::mem::take(&mut *lock_unpoisoned(&self.shared.flushing));
+                let segments = std::mem::take(&mut *self.shared.flushing.lock());
                 self.shared.on_flushed(last_op, bytes, &self.notify);
                 JournalJob::Flushed(segments)
             }

@@ -6,13 +6,12 @@
 
 use crate::checksummed_file::{BLOCK_BYTES, BlockChecksums};
 use crate::files::DataFile;
-use crate::lock_unpoisoned;
+use parking_lot::Mutex;
 use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
 use std::io;
 use std::ops::Bound;
 use std::path::Path;
-use std::sync::Mutex;
 
 /// A database's file, with redb's changes in memory above it.
 #[derive(Debug)]
@@ -56,11 +55,11 @@ fn distance(from: u64, to: u64) -> usize {
 
 impl StorageBackend for ReadOnlyFile {
     fn len(&self) -> Result<u64, BackendError> {
-        Ok(lock_unpoisoned(&self.changes).length)
+        Ok(self.changes.lock().length)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        let changes = lock_unpoisoned(&self.changes);
+        let changes = self.changes.lock();
         if out.len() > distance(offset, changes.length) {
             return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
@@ -83,7 +82,7 @@ impl StorageBackend for ReadOnlyFile {
     }
 
     fn set_len(&self, length: u64) -> Result<(), BackendError> {
-        let mut changes = lock_unpoisoned(&self.changes);
+        let mut changes = self.changes.lock();
         changes.length = length;
         changes.file_length = changes.file_length.min(length);
         changes
@@ -98,7 +97,7 @@ impl StorageBackend for ReadOnlyFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        lock_unpoisoned(&self.changes).writes.push((offset, data.to_vec()));
+        self.changes.lock().writes.push((offset, data.to_vec()));
         Ok(())
     }
 

@@ -9,12 +9,12 @@
 
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use crate::tail::InMemoryLogTail;
-use crate::{WriteSeq, batch_size, lock_unpoisoned};
+use crate::{WriteSeq, batch_size};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::LogId;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Mutex;
 
 /// Log start offsets that the database does not have yet. The broker's thread records them for the
 /// store's threads.
@@ -46,17 +46,16 @@ impl UnflushedLogStartOffsets {
     ) {
         match op {
             StorageOp::Trim { log, .. } => {
-                lock_unpoisoned(&self.0)
+                self.0
+                    .lock()
                     .unsynced
                     .extend(cached.map(|cached| (number, *log, cached.bounds.start)));
             }
-            StorageOp::DeleteLog { log } => {
-                lock_unpoisoned(&self.0).unsynced.push((number, *log, i64::MAX))
-            }
+            StorageOp::DeleteLog { log } => self.0.lock().unsynced.push((number, *log, i64::MAX)),
             StorageOp::Truncate { log, .. }
             | StorageOp::Reset { log, .. }
             | StorageOp::CreateLog { log, .. } => {
-                let mut state = lock_unpoisoned(&self.0);
+                let mut state = self.0.lock();
                 state.unsynced.retain(|(_, moved, _)| moved != log);
                 state.synced_starts.0.remove(log);
             }
@@ -66,8 +65,7 @@ impl UnflushedLogStartOffsets {
 
     /// Counts the starts whose writes are synced. Returns the first write of another one.
     pub(crate) fn mark_synced(&self, synced: WriteSeq) -> Option<WriteSeq> {
-        let LogStartFsyncState { unsynced, synced_starts, version, .. } =
-            &mut *lock_unpoisoned(&self.0);
+        let LogStartFsyncState { unsynced, synced_starts, version, .. } = &mut *self.0.lock();
         let count = unsynced.partition_point(|(number, ..)| *number <= synced);
         if count > 0 {
             synced_starts
@@ -80,25 +78,24 @@ impl UnflushedLogStartOffsets {
 
     /// Whether records were deleted that the database may still have.
     pub(crate) fn has_deletions(&self) -> bool {
-        let state = lock_unpoisoned(&self.0);
+        let state = self.0.lock();
         !state.unsynced.is_empty() || !state.synced_starts.0.is_empty()
     }
 
     /// Notes a write that deletes most of a log.
     pub(crate) fn record_large_deletion(&self, number: WriteSeq) {
-        lock_unpoisoned(&self.0).large_deletion = Some(number);
+        self.0.lock().large_deletion = Some(number);
     }
 
     /// Whether such a write waits for its flush.
     pub(crate) fn has_large_deletion(&self) -> bool {
-        lock_unpoisoned(&self.0).large_deletion.is_some()
+        self.0.lock().large_deletion.is_some()
     }
 
     /// The starts for a flush that ends with a write. Those up to that write are forgotten: the
     /// database gets them.
     pub(crate) fn take_for_flush(&self, last_op: WriteSeq) -> SyncedLogStarts {
-        let LogStartFsyncState { synced_starts, large_deletion, .. } =
-            &mut *lock_unpoisoned(&self.0);
+        let LogStartFsyncState { synced_starts, large_deletion, .. } = &mut *self.0.lock();
         large_deletion.take_if(|number| *number <= last_op);
 
         let taken = synced_starts.clone();
@@ -109,7 +106,7 @@ impl UnflushedLogStartOffsets {
     /// Bytes of a segment's batches that are deleted, as an estimate: a log counts if all its
     /// batches there are.
     pub(crate) fn deleted_bytes(&self, appended: &mut JournalBytesByLog) -> u64 {
-        let state = lock_unpoisoned(&self.0);
+        let state = self.0.lock();
         if appended.version != state.version {
             let deleted = appended
                 .logs

@@ -13,16 +13,35 @@ use crate::faults::DiskStoreShared;
 use crate::full_segment::op_batch_size;
 use crate::journal::{JournalSegment, SyncedJournalPosition};
 use crate::redb::LogDatabase;
-use crate::{
-    Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, lock_unpoisoned,
-    reclaim,
-};
+use crate::{Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, reclaim};
 use kafkarium_engine::io::StorageOp;
 use std::io;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+/// The journal, which the broker's thread and the storage thread share.
+///
+/// Its lock is the standard library's, which notes a panic. The store counts as failed only after
+/// the panic has released the lock, and until then the broker must not take a write for safe.
+pub(crate) struct SharedJournal(Mutex<WriteAheadJournal>);
+
+impl SharedJournal {
+    pub(crate) fn new(journal: WriteAheadJournal) -> SharedJournal {
+        SharedJournal(Mutex::new(journal))
+    }
+
+    /// Waits for the journal, also after a panic.
+    pub(crate) fn lock(&self) -> MutexGuard<'_, WriteAheadJournal> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The journal, unless another thread has it, or has panicked while it had it.
+    pub(crate) fn try_lock(&self) -> Option<MutexGuard<'_, WriteAheadJournal>> {
+        self.0.try_lock().ok()
+    }
+}
 
 /// Groups are gathered into one write up to this size.
 const GROUP_BYTES: u64 = 1024 * 1024;
@@ -70,7 +89,7 @@ pub(crate) struct JournalThread {
     /// To the flush's thread.
     pub tasks: Sender<FlushThreadTask>,
     /// The journal, which the broker's thread may use too while this one has nothing to do.
-    pub journal: Arc<Mutex<WriteAheadJournal>>,
+    pub journal: Arc<SharedJournal>,
     /// What both threads and the store share.
     pub shared: Arc<DiskStoreShared>,
     pub options: StoreOptions,
@@ -130,7 +149,7 @@ impl JournalThread {
     fn next_deadline(&self) -> Instant {
         let task = self
             .can_start_task()
-            .then(|| self.lock_journal().next_task_at(&self.options, &self.shared, Instant::now()));
+            .then(|| self.journal.lock().next_task_at(&self.options, &self.shared, Instant::now()));
         task.flatten().map_or(self.progress.check_disk_at, |at| at.min(self.progress.check_disk_at))
     }
 
@@ -182,15 +201,11 @@ impl JournalThread {
         if self.shared.has_failed() || self.shared.is_killed() {
             return;
         }
-        let synced = self.lock_journal().sync(FsyncScope::Everything, &self.shared);
+        let synced = self.journal.lock().sync(FsyncScope::Everything, &self.shared);
         match synced {
             Ok(()) => self.shared.notify_capacity_available(&self.notify),
             Err(error) => self.mark_disk_failed(&format!("journal: {error}")),
         }
-    }
-
-    fn lock_journal(&self) -> std::sync::MutexGuard<'_, WriteAheadJournal> {
-        lock_unpoisoned(&self.journal)
     }
 
     fn fsync_policy(&self, is_requested: bool) -> FsyncScope {
@@ -229,7 +244,7 @@ impl JournalThread {
         if !self.shared.has_failed() && !self.shared.is_killed() {
             self.shared.sleep_injected_delay();
             let started = Instant::now();
-            let written = self.lock_journal().append(ops, sync, &self.options, &self.shared);
+            let written = self.journal.lock().append(ops, sync, &self.options, &self.shared);
             match written {
                 Ok(()) => {
                     self.shared.pending_groups.fetch_sub(groups, Ordering::AcqRel);
@@ -255,12 +270,12 @@ impl JournalThread {
             JournalJob::Wake => {}
             JournalJob::Flushed(segments) => {
                 let elapsed = self.progress.busy_since.take().map(|since| since.elapsed());
-                let mut journal = self.lock_journal();
+                let mut journal = self.journal.lock();
                 journal.record_flush_duration(elapsed.unwrap_or_default());
                 journal.recycle_segments(segments, &self.options, &self.shared);
             }
             JournalJob::Synced(first_op, end) => {
-                self.lock_journal().mark_synced_through(first_op, end, &self.shared);
+                self.journal.lock().mark_synced_through(first_op, end, &self.shared);
                 self.shared.notify_capacity_available(&self.notify);
             }
             JournalJob::FlushAbandoned => {
@@ -269,7 +284,7 @@ impl JournalThread {
             }
             JournalJob::TaskEnded => self.progress.busy_since = None,
             JournalJob::CorruptTail => {
-                let path = self.lock_journal().newest_record_path();
+                let path = self.journal.lock().newest_record_path();
                 drop(crate::journal::corrupt_segment_tail(&path));
             }
             JournalJob::Stop { orderly } => {
@@ -292,7 +307,7 @@ impl JournalThread {
         if !self.can_start_task() {
             return;
         }
-        let due = self.lock_journal().take_due_task(&self.options, &self.shared, Instant::now());
+        let due = self.journal.lock().take_due_task(&self.options, &self.shared, Instant::now());
         self.start_task(due);
     }
 
@@ -301,7 +316,7 @@ impl JournalThread {
             Ok(Some(mut task)) => {
                 if let FlushThreadTask::Flush(flush) = &mut task {
                     // A sync finds them there until the flush ends.
-                    *lock_unpoisoned(&self.shared.flushing) = std::mem::take(&mut flush.segments);
+                    *self.shared.flushing.lock() = std::mem::take(&mut flush.segments);
                 }
                 self.progress.busy_since = self.tasks.send(task).is_ok().then(Instant::now);
             }
@@ -324,7 +339,7 @@ impl JournalThread {
                 return;
             }
 
-            let mut journal = self.lock_journal();
+            let mut journal = self.journal.lock();
             if self.progress.is_flush_abandoned
                 || journal.unflushed_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR
             {

@@ -4,12 +4,13 @@
 //! timeouts that suit a busy machine.
 
 use crate::home::{Home, TIMEOUT, wait_for};
+use parking_lot::Mutex;
 use pty_process::blocking;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io::{Read, Write};
 use std::num::NonZero;
 use std::process::{Child, ExitStatus};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const ROWS: NonZero<u16> = NonZero::new(36).expect("not 0");
 const COLUMNS: NonZero<u16> = NonZero::new(120).expect("not 0");
@@ -106,7 +107,7 @@ impl Terminal {
             let mut pty = &*keyboard;
             let mut bytes = [0; 8192];
             while let Ok(count @ 1..) = pty.read(&mut bytes) {
-                screen.lock().expect("no panic").process(&bytes[..count]);
+                screen.lock().process(&bytes[..count]);
                 // The console asks where the cursor is.
                 if bytes[..count].windows(4).any(|window| window == b"\x1b[6n") {
                     let _ = pty.write_all(b"\x1b[1;2R");
@@ -125,7 +126,7 @@ impl Terminal {
     }
 
     fn text(&self) -> String {
-        self.screen.lock().expect("no panic").screen().contents()
+        self.screen.lock().screen().contents()
     }
 
     fn exit_status(&mut self) -> Option<ExitStatus> {

@@ -17,12 +17,13 @@ use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_view::assessment::{Finding, assess};
 use kafkarium_view::cluster_api::ClusterApi;
 use kafkarium_view::{ConsoleBackend, DiagnosisCause, ViewRequest};
+use parking_lot::Mutex;
 use rdkafka::ClientConfig;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -187,7 +188,7 @@ impl Records {
 
     fn update(&self, change: impl FnOnce(&mut StepRecord)) {
         if let Some(step) = self.steps.get(self.current.load(Ordering::SeqCst)) {
-            change(&mut step.lock().expect("no panic"));
+            change(&mut step.lock());
         }
     }
 
@@ -503,8 +504,7 @@ fn routine_work_raises_no_alarm_that_the_host_has_not_seen() {
         status.join().expect("no panic")
     });
 
-    let steps: Vec<StepRecord> =
-        records.steps.into_iter().map(|step| step.into_inner().expect("no panic")).collect();
+    let steps: Vec<StepRecord> = records.steps.into_iter().map(|step| step.into_inner()).collect();
     let mut wrong = Vec::new();
     for (index, (name, _)) in WORK.iter().enumerate() {
         let neighbours = &steps[index.saturating_sub(1)..steps.len().min(index + 2)];

@@ -3,12 +3,13 @@
 //! from these states.
 
 use kafkarium_storage::files;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 
 /// A kill interrupts a write only at a multiple of this, in bytes.
 const PAGE_SIZE: usize = 4096;
@@ -153,7 +154,7 @@ pub fn record_crash_points(folder: &Path, work: impl FnOnce(&AtomicUsize)) -> Ve
         let acknowledged = Arc::clone(&acknowledged);
         let folder = folder.to_owned();
         move || {
-            let mut points = points.lock().expect("not poisoned");
+            let mut points = points.lock();
             let last = points.last_mut().expect("the first state");
             // Nothing that is acknowledged by now depends on this change: its thread is still here.
             last.acknowledged = acknowledged.load(Ordering::SeqCst);
@@ -169,7 +170,7 @@ pub fn record_crash_points(folder: &Path, work: impl FnOnce(&AtomicUsize)) -> Ve
     work(&acknowledged);
     drop(guard);
     observer();
-    let mut points = std::mem::take(&mut *points.lock().expect("not poisoned"));
+    let mut points = std::mem::take(&mut *points.lock());
     for (number, point) in points.iter_mut().enumerate() {
         point.name = format!("crash point {number}, after {}", point.name);
     }

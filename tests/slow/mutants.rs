@@ -9,10 +9,10 @@ use crate::support::on_all_cores;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_sim::run::SimOptions;
 use kafkarium_sim::run::mutants::{MutantTableRow, find_detecting_seed, parse_table};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
-use std::sync::Mutex;
 
 /// New seeds begin here: no search for the recorded ones reaches them.
 const FIRST_NEW_SEED: u64 = 1_000_000;
@@ -100,10 +100,10 @@ fn the_simulator_finds_mutants_by_their_checkers() {
         );
         if result.found.is_none() {
             let what = (errand.mutant.name(), result.other_violations);
-            missed.lock().expect("no hunter panics").push((errand.kind, what));
+            missed.lock().push((errand.kind, what));
         }
     });
-    let missed = missed.into_inner().expect("no hunter panics");
+    let missed = missed.into_inner();
     let of = |kind: SearchKind| -> Vec<_> {
         missed.iter().filter(|missed| missed.0 == kind).map(|missed| &missed.1).collect()
     };

@@ -17,10 +17,11 @@ use kafkarium_sim::faults::SimFault;
 use kafkarium_sim::run::timeline::SimTimeline;
 use kafkarium_sim::run::{ASSERTION_RULE, SimRun};
 use kafkarium_sim::world::ScheduledSimEvent;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
 
 /// The most events in a virtual millisecond, on average. That is enough for three brokers that
@@ -191,16 +192,16 @@ fn no_interval_or_timeout_causes_a_panic_hang_or_spin_at_the_ends_of_its_range()
     let busy = Mutex::new(busy_cluster());
     let failed = Mutex::new(Vec::new());
     on_all_cores(&cases, |&(def, value)| {
-        let timeline = busy.lock().expect("not poisoned").clone();
+        let timeline = busy.lock().clone();
         let run = AssertUnwindSafe(move || run_with_setting(timeline, def, &value.to_string()));
         // A broker that hangs never returns from its step. A panic names the thread.
         let name = format!("{}={value}", def.name);
         let thread = thread::Builder::new().name(name.clone()).spawn(|| catch_unwind(run).is_ok());
         if !join_in_time(thread.expect("a thread")) {
-            failed.lock().expect("not poisoned").push(name);
+            failed.lock().push(name);
         }
     });
-    assert_eq!(failed.into_inner().expect("not poisoned"), Vec::<String>::new());
+    assert_eq!(failed.into_inner(), Vec::<String>::new());
 }
 
 #[test]

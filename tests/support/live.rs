@@ -4,14 +4,15 @@ use super::{TIMEOUT, eventually, start_live_cluster};
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_config::options::{ClusterOptions, Durability};
 use kafkarium_live::LiveCluster;
+use parking_lot::Mutex;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::message::Message;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
 use serde_json::Value;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 pub fn start(folder: &Path, durability: Durability) -> LiveCluster {
@@ -53,11 +54,9 @@ impl ProducerContext for AckLog {
 
     fn delivery(&self, result: &DeliveryResult<'_>, number: Box<u64>) {
         match result {
-            Ok(message) => self.records.lock().expect("whole").push((
-                message.partition(),
-                message.offset(),
-                *number,
-            )),
+            Ok(message) => {
+                self.records.lock().push((message.partition(), message.offset(), *number))
+            }
             Err(_) => _ = self.failed_count.fetch_add(1, Ordering::Relaxed),
         }
     }
@@ -86,7 +85,7 @@ pub fn produce(cluster: &LiveCluster, topic: &str, count: u64) {
         producer.send(record).map_err(|(error, _)| error).expect("queued");
     }
     producer.flush(TIMEOUT).expect("all acknowledged");
-    assert_eq!(acked.records.lock().expect("whole").len() as u64, count);
+    assert_eq!(acked.records.lock().len() as u64, count);
 }
 
 /// Everything in so many partitions: partition, offset, number.
@@ -145,9 +144,9 @@ pub fn run_faults_under_load(durability: Durability, steps: &[&str]) {
     std::thread::scope(|scope| {
         let faults = scope.spawn(|| {
             for step in steps {
-                let before = acked.records.lock().expect("whole").len();
+                let before = acked.records.lock().len();
                 // Something has to be at stake.
-                let has_progress = || acked.records.lock().expect("whole").len() >= before + 100;
+                let has_progress = || acked.records.lock().len() >= before + 100;
                 eventually(&format!("acknowledgements before {step}"), || {
                     has_progress().then_some(())
                 });
@@ -172,7 +171,7 @@ pub fn run_faults_under_load(durability: Durability, steps: &[&str]) {
     });
     producer.flush(TIMEOUT).expect("all ended");
     assert_eq!(acked.failed_count.load(Ordering::Relaxed), 0, "nothing was given up");
-    let mut expected = acked.records.lock().expect("whole").clone();
+    let mut expected = acked.records.lock().clone();
     assert_eq!(expected.len() as u64, sent);
     let mut read = consume(&cluster, "ordeal", 3, expected.len());
     for partition in 0..3 {

@@ -5,9 +5,10 @@
 //! longer once the process is ending. The thread that writes may stay blocked in the pipe; it ends
 //! with the process.
 
+use parking_lot::{Condvar, Mutex};
 use std::io::{self, Write};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The capacity of the buffer, in bytes.
@@ -30,20 +31,6 @@ struct PendingCliOutput {
 struct SharedOutputBuffer {
     state: Mutex<PendingCliOutput>,
     changed: Condvar,
-}
-
-impl SharedOutputBuffer {
-    fn lock(&self) -> MutexGuard<'_, PendingCliOutput> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn wait<'a>(
-        &self,
-        state: MutexGuard<'a, PendingCliOutput>,
-        time: Duration,
-    ) -> MutexGuard<'a, PendingCliOutput> {
-        self.changed.wait_timeout(state, time).unwrap_or_else(PoisonError::into_inner).0
-    }
 }
 
 /// A writer with a buffer and a thread of its own, so that a full pipe cannot keep the process from
@@ -72,14 +59,14 @@ impl BackgroundOutputWriter {
 
     /// Whether something can be written at once. False when the pipe is closed.
     pub(crate) fn has_capacity(&self) -> bool {
-        let state = self.shared.lock();
+        let state = self.shared.state.lock();
         state.error.is_none() && state.pending.len() < BUFFER_MAX
     }
 
     /// Writes without waiting, whether or not there is space: for callers that have checked it, and
     /// for single messages.
     pub(crate) fn push(&self, bytes: &[u8]) {
-        let mut state = self.shared.lock();
+        let mut state = self.shared.state.lock();
         if state.error.is_none() {
             state.pending.extend_from_slice(bytes);
             self.shared.changed.notify_all();
@@ -88,7 +75,7 @@ impl BackgroundOutputWriter {
 }
 
 fn write_loop(shared: &SharedOutputBuffer, mut out: impl Write) {
-    let mut state = shared.lock();
+    let mut state = shared.state.lock();
     loop {
         if !state.pending.is_empty() {
             let waiting = std::mem::take(&mut state.pending);
@@ -96,7 +83,7 @@ fn write_loop(shared: &SharedOutputBuffer, mut out: impl Write) {
             // The write may block, so the lock is released for it.
             drop(state);
             let written = out.write_all(&waiting).and_then(|()| out.flush());
-            state = shared.lock();
+            state = shared.state.lock();
             state.is_writing = false;
             state.error = written.err().map(|error| error.kind());
             shared.changed.notify_all();
@@ -106,20 +93,20 @@ fn write_loop(shared: &SharedOutputBuffer, mut out: impl Write) {
             return;
         }
         if state.pending.is_empty() {
-            state = shared.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+            shared.changed.wait(&mut state);
         }
     }
 }
 
 impl Write for BackgroundOutputWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let mut state = self.shared.lock();
+        let mut state = self.shared.state.lock();
         while state.error.is_none() && state.pending.len() >= BUFFER_MAX {
             if self.shutdown.load(Ordering::Acquire) {
                 // A process that ends may drop this first.
                 return Ok(bytes.len());
             }
-            state = self.shared.wait(state, POLL_INTERVAL);
+            self.shared.changed.wait_for(&mut state, POLL_INTERVAL);
         }
         if let Some(kind) = state.error {
             return Err(kind.into());
@@ -130,14 +117,14 @@ impl Write for BackgroundOutputWriter {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.shared.lock().error.map_or(Ok(()), |kind| Err(kind.into()))
+        self.shared.state.lock().error.map_or(Ok(()), |kind| Err(kind.into()))
     }
 }
 
 impl Drop for BackgroundOutputWriter {
     fn drop(&mut self) {
         let until = Instant::now() + DRAIN_TIMEOUT;
-        let mut state = self.shared.lock();
+        let mut state = self.shared.state.lock();
         state.is_closed = true;
         self.shared.changed.notify_all();
         while state.error.is_none() && (state.is_writing || !state.pending.is_empty()) {
@@ -145,7 +132,7 @@ impl Drop for BackgroundOutputWriter {
             if left.is_zero() && self.shutdown.load(Ordering::Acquire) {
                 return;
             }
-            state = self.shared.wait(state, left.max(POLL_INTERVAL));
+            self.shared.changed.wait_for(&mut state, left.max(POLL_INTERVAL));
         }
     }
 }
@@ -196,7 +183,7 @@ mod tests {
 
         let shared = Arc::clone(&output.shared);
         drop(output);
-        assert!(shared.lock().error.is_none(), "it has waited for the socket's timeout");
+        assert!(shared.state.lock().error.is_none(), "it has waited for the socket's timeout");
         drop(theirs);
     }
 

@@ -9,10 +9,10 @@
 use crate::cli::exit::CliError;
 use indicatif::{ProgressBar, ProgressStyle};
 use kafkarium_text::escape;
+use parking_lot::Mutex;
 use serde::Serialize;
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use textwrap::{Options, WordSplitter};
 
 /// The beginning of a warning.
@@ -108,14 +108,14 @@ pub(crate) fn print_progress(line: &str) {
         return print_notice(line);
     }
     let style = || ProgressStyle::with_template("{msg}").expect("a valid template");
-    let mut shown = PROGRESS_LINE.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut shown = PROGRESS_LINE.lock();
     let bar = shown.get_or_insert_with(|| ProgressBar::no_length().with_style(style()));
     bar.set_message(escape::escape_controls(line.as_bytes()));
 }
 
 /// Removes the progress line, if a terminal shows one.
 pub(crate) fn clear_progress() {
-    if let Some(bar) = PROGRESS_LINE.lock().unwrap_or_else(PoisonError::into_inner).take() {
+    if let Some(bar) = PROGRESS_LINE.lock().take() {
         bar.finish_and_clear();
     }
 }

@@ -7,9 +7,10 @@
 
 use super::output;
 use super::runtime::new_runtime;
+use parking_lot::Mutex;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -104,7 +105,7 @@ impl InterruptNotice {
         let notice = InterruptNotice(Arc::clone(&state));
         std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
             let kind = runtime.block_on(signals.next());
-            let state = state.lock().unwrap_or_else(PoisonError::into_inner);
+            let state = state.lock();
             output::print_notice(&format!("kafkarium: interrupted: {state}"));
             // A shell ends its loop only if the signal itself has ended the command.
             let _ = signal_hook::low_level::emulate_default_handler(kind.as_raw_value());
@@ -115,7 +116,7 @@ impl InterruptNotice {
 
     /// Replaces the clause.
     pub(crate) fn update(&self, state: String) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = state;
+        *self.0.lock() = state;
     }
 }
 
@@ -176,12 +177,8 @@ impl ShutdownSignal {
         Ok(shutdown)
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, SignalState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn on_signal(&self, kind: SignalKind) {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         state.received.get_or_insert(kind);
         self.flag.store(true, Ordering::Release);
 
@@ -203,18 +200,18 @@ impl ShutdownSignal {
 
     /// Sets the function that is called for each signal, on the thread that receives them.
     pub(crate) fn set_listener(&self, listener: impl Fn(Urgency) + Send + 'static) {
-        self.lock_state().listener = Some(Box::new(listener));
+        self.state.lock().listener = Some(Box::new(listener));
     }
 
     /// The first signal, if there has been one.
     pub(crate) fn received(&self) -> Option<SignalKind> {
-        self.lock_state().received
+        self.state.lock().received
     }
 
     /// Sets whether the user has asked to end by other means, such as the key `q`. Then the next
     /// signal counts as the second.
     pub(crate) fn set_ending(&self, is_ending: bool) {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         if state.received.is_none() {
             state.ending_since = is_ending.then(|| state.ending_since.unwrap_or_else(Instant::now));
         }

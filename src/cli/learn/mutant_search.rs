@@ -6,10 +6,10 @@ use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use kafkarium_base::mutant::{MUTANTS, Mutant};
 use kafkarium_sim::run::SimOptions;
 use kafkarium_sim::run::mutants::{self, MutantSearchResult};
+use parking_lot::Mutex;
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
@@ -56,7 +56,7 @@ pub(crate) fn search_mutants(
                 seeds.clone(),
             );
             print_result(&result, started_at)?;
-            done.lock().expect("no search thread panics").push(result);
+            done.lock().push(result);
         }
         Ok(())
     };
@@ -66,7 +66,7 @@ pub(crate) fn search_mutants(
             (0..jobs.max(1).min(selected.len())).map(|_| scope.spawn(worker)).collect();
         workers.into_iter().try_for_each(|worker| worker.join().expect("no search thread panics"))
     })?;
-    Ok(done.into_inner().expect("no search thread panics"))
+    Ok(done.into_inner())
 }
 
 /// Searches a failing seed for every mutant, and writes the table.

@@ -8,8 +8,8 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_client::sasl::{SaslCredentials, SaslMechanism};
 use kafkarium_client::secret::Secret;
+use parking_lot::Mutex;
 use ring::rand::{SecureRandom, SystemRandom};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The source of the credentials for a login.
 #[derive(Debug)]
@@ -47,10 +47,6 @@ impl SaslAccount {
         SaslAccount { mechanism, source, login_failures: Mutex::default() }
     }
 
-    fn login_failures_guard(&self) -> MutexGuard<'_, (u32, String)> {
-        self.login_failures.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Whether it logs in with tokens, whose principal can change.
     pub(crate) fn uses_tokens(&self) -> bool {
         matches!(self.source, SaslCredentialSource::Tokens(_))
@@ -58,7 +54,7 @@ impl SaslAccount {
 
     /// Why there is no further attempt to log in; `None`: one is allowed.
     pub(crate) fn lockout_reason(&self) -> Option<String> {
-        let login_failures = self.login_failures_guard();
+        let login_failures = self.login_failures.lock();
         let (count, reason) = &*login_failures;
         let is_over = *count >= LOGIN_FAILURES_MAX;
         is_over.then(|| {
@@ -94,7 +90,7 @@ impl SaslAccount {
         match &self.source {
             SaslCredentialSource::Tokens(tokens) => tokens.invalidate().await,
             SaslCredentialSource::Password { .. } => {
-                let mut login_failures = self.login_failures_guard();
+                let mut login_failures = self.login_failures.lock();
                 *login_failures = (login_failures.0 + 1, reason.to_owned());
             }
         }
@@ -102,7 +98,7 @@ impl SaslAccount {
 
     /// The broker accepted the login.
     pub(crate) fn on_login_success(&self) {
-        *self.login_failures_guard() = (0, String::new());
+        *self.login_failures.lock() = (0, String::new());
     }
 
     /// The account in messages to people.

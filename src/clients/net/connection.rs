@@ -24,11 +24,12 @@ use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, ClientRequest
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
+use parking_lot::Mutex;
 use socket2::{SockRef, TcpKeepalive};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Waker};
 use std::time::Duration;
 use std::{fmt, io};
@@ -581,7 +582,7 @@ fn register_in_flight(
     correlation_id: i32,
     pending: ReceivedResponseDestination,
 ) {
-    in_flight.lock().unwrap_or_else(PoisonError::into_inner).insert(correlation_id, pending);
+    in_flight.lock().insert(correlation_id, pending);
 }
 
 /// A connection to a broker that has negotiated versions and logged in.
@@ -1015,7 +1016,7 @@ async fn read_responses(
         let id = codec::response_correlation_id(&frame)
             .ok_or_else(|| broken("its response is truncated"))?;
 
-        let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
+        let pending = in_flight.lock().remove(&id);
         let (call, api, version, name) = match pending {
             Some(ReceivedResponseDestination::Request(call, api, version, name)) => {
                 (call, api, version, name)

@@ -6,8 +6,9 @@
 
 use crate::address::BrokerAddress;
 use crate::connection::NegotiatedBrokerConnection;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{fmt, io};
 use tokio::net::TcpStream;
@@ -56,10 +57,6 @@ impl ConnectionPool {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Vec<IdleConnection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes a socket independent of the runtime that has opened it.
     pub(crate) fn adopt(&self, stream: TcpStream) -> io::Result<TcpStream> {
         let stream = stream.into_std()?;
@@ -69,7 +66,7 @@ impl ConnectionPool {
 
     /// Removes the connection to an address, and returns it if it is still open.
     pub(crate) fn take(&self, address: &BrokerAddress) -> Option<NegotiatedBrokerConnection> {
-        let mut idle = self.lock();
+        let mut idle = self.idle.lock();
         let index = idle.iter().position(|one| one.address == *address)?;
         let mut connection = idle.swap_remove(index).connection;
         connection.is_reusable().then_some(connection)
@@ -77,14 +74,14 @@ impl ConnectionPool {
 
     fn put(&self, address: BrokerAddress, connection: NegotiatedBrokerConnection) {
         let expires_at = Instant::now() + IDLE_TIMEOUT;
-        let mut idle = self.lock();
+        let mut idle = self.idle.lock();
         idle.retain(|one| one.address != address);
         idle.push(IdleConnection { address, connection, expires_at });
 
         let pool = self.clone();
         self.runtime.spawn(async move {
             tokio::time::sleep_until(expires_at).await;
-            pool.lock().retain(|one| one.expires_at > expires_at);
+            pool.idle.lock().retain(|one| one.expires_at > expires_at);
         });
     }
 }

@@ -16,9 +16,10 @@ use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, Response};
+use parking_lot::Mutex;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::sync::{Arc, Barrier, Mutex};
+use std::sync::{Arc, Barrier};
 use std::time::Duration;
 
 const SET_QUOTA: &str = "quota set producer_byte_rate=1000 --user app";
@@ -74,7 +75,7 @@ impl FakeCluster {
             stream.read_exact(&mut frame).ok()?;
             let (header, request) = codec::decode_request(Bytes::from(frame)).expect("a request");
 
-            self.requests.lock().expect("no panic").push(header.api);
+            self.requests.lock().push(header.api);
             if self.lost_api == Some(header.api) && self.count(header.api) == 1 {
                 return None;
             }
@@ -145,7 +146,7 @@ impl FakeCluster {
     }
 
     fn count(&self, api: ApiKey) -> usize {
-        self.requests.lock().expect("no panic").iter().filter(|sent| **sent == api).count()
+        self.requests.lock().iter().filter(|sent| **sent == api).count()
     }
 
     fn config(&self) -> ConnectionConfig {

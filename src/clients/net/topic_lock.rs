@@ -8,7 +8,8 @@ use kafkarium_admin::groups::topic_lock::{
     MemberIdAndGeneration, TopicLockGroupMember, TopicLockStatus,
 };
 use kafkarium_client::metadata::TopicPartition;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Condvar, Mutex};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -31,20 +32,16 @@ struct TopicLockCondvar {
 }
 
 impl TopicLockCondvar {
-    fn lock_state(&self) -> MutexGuard<'_, TopicLockHeartbeatState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn set_status(&self, status: TopicLockStatus) {
-        self.lock_state().status = status;
+        self.state.lock().status = status;
         self.changed.notify_all();
     }
 
     /// Waits; true if the lock is being released.
     fn wait_for_release(&self, pause: Duration) -> bool {
-        let waited =
-            self.changed.wait_timeout_while(self.lock_state(), pause, |state| !state.is_leaving);
-        waited.unwrap_or_else(PoisonError::into_inner).0.is_leaving
+        let mut state = self.state.lock();
+        self.changed.wait_while_for(&mut state, |state| !state.is_leaving, pause);
+        state.is_leaving
     }
 }
 
@@ -89,8 +86,11 @@ impl GroupBackedTopicLock {
 
         let is_open =
             |state: &mut TopicLockHeartbeatState| state.status == TopicLockStatus::Pending;
-        let waited = lock.shared.changed.wait_while(lock.shared.lock_state(), is_open);
-        let status = waited.unwrap_or_else(PoisonError::into_inner).status.clone();
+        let mut state = lock.shared.state.lock();
+        lock.shared.changed.wait_while(&mut state, is_open);
+        let status = state.status.clone();
+        drop(state);
+
         match status {
             TopicLockStatus::Pending | TopicLockStatus::Held(_) => Ok(lock),
             TopicLockStatus::HeldByOthers => Err(TopicLockAcquireError::HeldByOthers),
@@ -100,12 +100,12 @@ impl GroupBackedTopicLock {
 
     /// Whether it is held, as far as is known.
     pub fn is_held(&self) -> bool {
-        matches!(self.shared.lock_state().status, TopicLockStatus::Held(_))
+        matches!(self.shared.state.lock().status, TopicLockStatus::Held(_))
     }
 
     /// The identity for commits. After the lock is lost, the coordinator refuses it.
     pub fn member_generation(&self) -> MemberIdAndGeneration {
-        match &self.shared.lock_state().status {
+        match &self.shared.state.lock().status {
             TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => {
                 membership.clone()
             }
@@ -118,7 +118,7 @@ impl GroupBackedTopicLock {
 
 impl Drop for GroupBackedTopicLock {
     fn drop(&mut self) {
-        self.shared.lock_state().is_leaving = true;
+        self.shared.state.lock().is_leaving = true;
         self.shared.changed.notify_all();
         // The next process does not have to wait for the timeout.
         self.thread.take().map(JoinHandle::join);

@@ -7,9 +7,10 @@ use kafkarium_client::ClientRequestResult;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::requests::TOPIC_RESOURCE;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
 /// Whether a broker with these API versions may use ZooKeeper. With KRaft it has DescribeQuorum.

@@ -18,7 +18,6 @@ use crate::zookeeper::{QueuedRequest, ZooKeeperBroker, ZooKeeperConnections};
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, ClientRequestResult};
 use kafkarium_protocol::codec::Request;
 use std::io;
-use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
@@ -58,7 +57,7 @@ fn queue_of(
     config: &ConnectionConfig,
     broker: &ZooKeeperBroker,
 ) -> io::Result<mpsc::Sender<QueuedRequest>> {
-    let mut queues = config.zookeeper.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut queues = config.zookeeper.0.lock();
     queues.retain(|_, queue| !queue.is_closed());
     if let Some(queue) = queues.get(&broker.peer) {
         return Ok(queue.clone());

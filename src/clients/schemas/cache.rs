@@ -13,11 +13,12 @@ use super::wire::SchemaId;
 use super::{Json, ParsedSchema, RawSchema, SchemaReference, SchemaSerializer, SchemaType, wire};
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::http;
+use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use ureq::http::StatusCode;
 
@@ -116,11 +117,6 @@ impl SchemaCache {
         Ok(Arc::new(SchemaCache { config, agent, entries: Mutex::default() }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, RecentSchemas> {
-        // Consistent after every operation, even after a panic.
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn fetch_json(&self, path: &str) -> Result<Json, String> {
         self.send_request(path, None)
     }
@@ -200,7 +196,7 @@ impl SchemaCache {
 
     /// The schema with an id. Waits for the registry if it is not known yet.
     fn get_or_fetch(&self, id: SchemaId) -> Result<Arc<ParsedSchema>, SchemaLookupError> {
-        match self.lock().get(id) {
+        match self.entries.lock().get(id) {
             Some(Ok(schema)) => return Ok(Arc::clone(schema)),
             Some(Err((error, since))) if since.elapsed() < RETRY_BACKOFF => {
                 return Err(error.clone());
@@ -213,7 +209,7 @@ impl SchemaCache {
     /// Requests the schema with an id, and caches the outcome.
     fn fetch_into_cache(&self, id: SchemaId) -> Result<Arc<ParsedSchema>, SchemaLookupError> {
         let found = self.fetch_schema(id).map(Arc::new);
-        self.lock().insert(id, found.clone().map_err(|error| (error, Instant::now())));
+        self.entries.lock().insert(id, found.clone().map_err(|error| (error, Instant::now())));
         found
     }
 

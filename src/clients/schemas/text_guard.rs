@@ -5,8 +5,9 @@ use super::TopicSchemas;
 use super::cache::RegistryError;
 use super::wire::{self, KeyOrValue};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Why text is not written. A command adds the options that help.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -48,8 +49,7 @@ impl PlainTextGuard {
             return Ok(false);
         };
 
-        // The map is consistent after every operation, even after a panic.
-        let mut subjects = self.subjects.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut subjects = self.subjects.lock();
         let index = usize::from(part == KeyOrValue::Value);
         if let Some(known) = subjects.get(topic).and_then(|parts| parts[index].clone()) {
             return known;

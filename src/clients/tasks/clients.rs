@@ -3,7 +3,7 @@
 use super::consumer::BackgroundConsumerTask;
 use super::load::LoadProducerTask;
 use super::reassigner::ReassignerTask;
-use super::{WorkloadTasks, jobs, lock_ignoring_poison};
+use super::{WorkloadTasks, jobs};
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_base::time::Instant;
 use kafkarium_command::values::RecordRate;
@@ -32,18 +32,17 @@ const SHARE_LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 impl WorkloadTasks {
     /// The clients that run now. The first call begins to note their offsets.
     pub fn inventory(&self) -> WorkloadInventory {
-        let loads = lock_ignoring_poison(&self.loads);
+        let loads = self.loads.lock();
         let producers = loads
             .values()
             .filter(|load| load.is_running())
             .filter_map(LoadProducerTask::command_and_acked);
-        let readers = lock_ignoring_poison(&self.shared.consumers);
+        let readers = self.shared.consumers.lock();
         let consumers = readers
             .values()
             .filter(|reader| reader.is_running())
             .filter_map(|reader| reader.command.clone());
-        let offsets =
-            lock_ignoring_poison(&self.shared.ledger).offsets.get_or_insert_default().clone();
+        let offsets = self.shared.ledger.lock().offsets.get_or_insert_default().clone();
         WorkloadInventory {
             producers: producers.collect(),
             consumers: consumers.collect(),
@@ -53,12 +52,12 @@ impl WorkloadTasks {
 
     /// The loads and consumers that run.
     pub fn own_clients(&self) -> Vec<OwnClient> {
-        let loads = lock_ignoring_poison(&self.loads);
+        let loads = self.loads.lock();
         let loads = loads
             .iter()
             .filter(|(_, load)| load.is_running())
             .map(|(name, load)| load.to_own_client(name));
-        let consumers = lock_ignoring_poison(&self.shared.consumers);
+        let consumers = self.shared.consumers.lock();
         let consumers = consumers.iter().filter(|(_, consumer)| consumer.is_running());
         loads
             .chain(consumers.map(|(name, consumer)| OwnClient::consumer(name, consumer.group())))
@@ -68,7 +67,7 @@ impl WorkloadTasks {
     /// Pauses or resumes a background consumer, if it runs. Without `rate`, it reads as fast as at
     /// its start.
     pub fn set_consumer_faults(&self, name: &str, is_paused: bool, rate: Option<RecordRate>) {
-        let readers = lock_ignoring_poison(&self.shared.consumers);
+        let readers = self.shared.consumers.lock();
         if let Some(reader) = readers.get(name).filter(|reader| reader.is_running()) {
             reader.set_faults(is_paused, rate);
         }
@@ -92,7 +91,7 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn control_load(&mut self, name: &str, action: LoadControlAction) -> bool {
-        let loads = lock_ignoring_poison(&self.loads);
+        let loads = self.loads.lock();
         let Some(load) = loads.get(name).filter(|load| load.is_running()) else { return false };
         load.control(action);
         drop(loads);
@@ -112,7 +111,7 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {
-        let mut readers = lock_ignoring_poison(&self.shared.consumers);
+        let mut readers = self.shared.consumers.lock();
         if readers.get(&join.name).is_some_and(BackgroundConsumerTask::is_running) {
             return false;
         }
@@ -129,7 +128,7 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String> {
-        let readers = lock_ignoring_poison(&self.shared.consumers);
+        let readers = self.shared.consumers.lock();
         let selected = readers.iter().filter(|(known, reader)| {
             reader.is_running() && name.is_none_or(|name| name == *known)
         });
@@ -146,7 +145,7 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn consumer_group(&self, name: &str) -> Option<String> {
-        let readers = lock_ignoring_poison(&self.shared.consumers);
+        let readers = self.shared.consumers.lock();
         readers
             .get(name)
             .filter(|reader| reader.is_running())
@@ -154,7 +153,7 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool {
-        let mut readers = lock_ignoring_poison(&self.shared.consumers);
+        let mut readers = self.shared.consumers.lock();
         let Some(reader) = readers.get_mut(name).filter(|reader| reader.is_running()) else {
             return false;
         };
@@ -175,12 +174,12 @@ impl WorkloadLauncher for &WorkloadTasks {
             Err(reason) => return Reply::failed(reason),
         };
 
-        audit_printed_records(&mut lock_ignoring_poison(&self.shared.ledger), consume, &records);
+        audit_printed_records(&mut self.shared.ledger.lock(), consume, &records);
         driver.client.to_reply(records, driver.last_error())
     }
 
     fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine) {
-        let mut movers = lock_ignoring_poison(&self.reassigners);
+        let mut movers = self.reassigners.lock();
         movers.retain(ReassignerTask::is_running);
         movers.push(ReassignerTask::spawn(
             &self.runtime,
@@ -190,7 +189,7 @@ impl WorkloadLauncher for &WorkloadTasks {
     }
 
     fn stop_reassigners(&mut self) {
-        lock_ignoring_poison(&self.reassigners).iter().for_each(ReassignerTask::stop);
+        self.reassigners.lock().iter().for_each(ReassignerTask::stop);
     }
 
     fn on_topic_deleted(&mut self, topic: &str) {

@@ -6,7 +6,7 @@
 //! Not here: the processing of records (`consumers`), and the consumers for the ledger
 //! (`ledger_consumer`).
 
-use super::{WorkloadShared, lock_ignoring_poison};
+use super::WorkloadShared;
 use kafkarium_base::time::Instant;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
@@ -176,11 +176,7 @@ async fn run_consumer(
             driver.client.is_share_member() && control_receiver.borrow().should_leave;
         if !releases_records {
             let now = Instant::from_millis(driver.now_ms());
-            driver.client.process_due_records(
-                now,
-                &mut lock_ignoring_poison(&shared.ledger),
-                &mut |_| {},
-            );
+            driver.client.process_due_records(now, &mut shared.ledger.lock(), &mut |_| {});
         }
         generation.send_replace(driver.client.generation());
     }

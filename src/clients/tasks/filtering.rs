@@ -3,14 +3,14 @@
 //! Invariant: a failure of the schema registry never decides whether a record matches. Only the
 //! parts that a filter reads are decoded, so a condition on a header needs no registry.
 
-use super::lock_ignoring_poison;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_command::DisplayRecord;
 use kafkarium_command::record_filter::{RecordFilter, UnseenFields};
 use kafkarium_schemas::cache::RegistryError;
 use kafkarium_schemas::{KeyOrValue, TopicSchemas};
 use kafkarium_workload::to_display_record;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// Those of a record's key and value that a filter reads.
 pub(crate) fn filtered_parts(filter: &RecordFilter) -> &'static [KeyOrValue] {
@@ -65,14 +65,12 @@ impl RecordSelector {
     /// If the registry does not return a schema that the filter needs.
     pub(crate) fn matches(&self, read: &ConsumerRecord) -> Result<bool, RegistryError> {
         let text = to_filtered_record(read, &self.filter, self.schemas.as_deref())?;
-        lock_ignoring_poison(&self.unseen_fields)
-            .get_or_insert_with(|| self.filter.unseen_fields())
-            .observe(&text);
+        self.unseen_fields.lock().get_or_insert_with(|| self.filter.unseen_fields()).observe(&text);
         Ok(self.filter.matches(&text))
     }
 
     /// The sentence about a field of the filter that none of the records so far has.
     pub fn unseen_field_warning(&self) -> Option<String> {
-        lock_ignoring_poison(&self.unseen_fields).as_ref()?.warning()
+        self.unseen_fields.lock().as_ref()?.warning()
     }
 }

@@ -3,7 +3,7 @@
 //! It is in no group, because group members can be paused, slowed down and killed, and the ledger
 //! has to find every record.
 
-use super::{WorkloadShared, lock_ignoring_poison};
+use super::WorkloadShared;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_workload::consumers::LedgerConsumer;
@@ -28,12 +28,8 @@ pub(super) async fn run_ledger_consumer(
 
     loop {
         driver.step(POLL_TIMEOUT).await;
-        let clock_ms = *lock_ignoring_poison(&shared.clock_ms);
-        driver.client.report_records(
-            clock_ms,
-            &mut lock_ignoring_poison(&shared.ledger),
-            &mut |_| {},
-        );
+        let clock_ms = *shared.clock_ms.lock();
+        driver.client.report_records(clock_ms, &mut shared.ledger.lock(), &mut |_| {});
         if !*ready.borrow() && driver.client.has_all_positions() {
             ready.send_replace(true);
         }

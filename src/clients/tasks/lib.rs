@@ -39,9 +39,10 @@ use kafkarium_workload::job::{CollectorLimit, ConsumeJobOptions};
 use kafkarium_workload::ledger::{Ledger, WorkloadId};
 use kafkarium_workload::{ClockSpeed, DEMO, LoadRecordSource, demo};
 use load::LoadProducerTask;
+use parking_lot::Mutex;
 use reassigner::ReassignerTask;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 use tail::TailReader;
 use tokio::runtime::Handle;
@@ -51,11 +52,6 @@ use tokio::task::AbortHandle;
 const LEAVE_TIMEOUT: Duration = Duration::from_millis(300);
 /// How often it checks them meanwhile.
 const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(5);
-
-fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Consistent after every operation, even if a thread panicked.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The access to a cluster without TLS. Before its addresses are known, no broker answers.
 fn plaintext_config(servers: &str) -> ConnectionConfig {
@@ -91,12 +87,12 @@ impl WorkloadShared {
     fn connection_config(&self, client_id: &str) -> ConnectionConfig {
         ConnectionConfig {
             client_id: client_id.to_owned(),
-            ..lock_ignoring_poison(&self.connection_config).clone()
+            ..self.connection_config.lock().clone()
         }
     }
 
     fn schemas(&self) -> Option<Arc<TopicSchemas>> {
-        let schemas = lock_ignoring_poison(&self.schemas);
+        let schemas = self.schemas.lock();
         (!schemas.is_empty()).then(|| Arc::new(schemas.clone()))
     }
 }
@@ -178,7 +174,7 @@ impl WorkloadTasks {
     /// Tasks that start from now on use these servers, unless they [log
     /// in](WorkloadTasks::set_connection_config).
     pub fn set_bootstrap_servers(&self, servers: &str, identity: ClusterIdentity) {
-        let mut config = lock_ignoring_poison(&self.shared.connection_config);
+        let mut config = self.shared.connection_config.lock();
         if config.tls.is_none() {
             *config = ConnectionConfig { identity, ..plaintext_config(servers) };
         }
@@ -186,7 +182,7 @@ impl WorkloadTasks {
 
     /// Tasks that start from now on use this access.
     pub fn set_connection_config(&self, config: ConnectionConfig) {
-        *lock_ignoring_poison(&self.shared.connection_config) = config;
+        *self.shared.connection_config.lock() = config;
     }
 
     /// Readers that start from now on decode records with the schemas of a registry.
@@ -194,42 +190,41 @@ impl WorkloadTasks {
     /// # Errors
     /// If it does not answer.
     pub fn set_schema_registry(&self, registry: SchemaRegistryClientConfig) -> Result<(), String> {
-        lock_ignoring_poison(&self.shared.schemas).registry =
-            Some(SchemaCache::new(Arc::new(registry))?);
+        self.shared.schemas.lock().registry = Some(SchemaCache::new(Arc::new(registry))?);
         Ok(())
     }
 
     /// Readers and single writes that start from now on decode and encode records with these files.
     pub fn set_schema_files(&self, files: Vec<TopicSchemaFile>) {
-        lock_ignoring_poison(&self.shared.schemas).files = files;
+        self.shared.schemas.lock().files = files;
     }
 
     /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow
     /// it.
     pub fn set_clock_speed(&self, permille: u32) {
-        *lock_ignoring_poison(&self.shared.speed) = ClockSpeed { permille };
+        *self.shared.speed.lock() = ClockSpeed { permille };
     }
 
     /// Sets cluster time, in milliseconds, for the times in the ledger.
     pub fn set_cluster_time(&self, at_ms: u64) {
-        *lock_ignoring_poison(&self.shared.clock_ms) = at_ms;
+        *self.shared.clock_ms.lock() = at_ms;
     }
 
     fn allocate_id(&self) -> u64 {
-        let mut last = lock_ignoring_poison(&self.last_id);
+        let mut last = self.last_id.lock();
         *last += 1;
         *last
     }
 
     /// Starts a load. False if one of this name runs.
     fn spawn_load(&self, name: &str, source: LoadRecordSource) -> bool {
-        let mut loads = lock_ignoring_poison(&self.loads);
+        let mut loads = self.loads.lock();
         if loads.get(name).is_some_and(LoadProducerTask::is_running) {
             return false;
         }
         drop_ended_if_full(&mut loads, LoadProducerTask::is_running);
         if matches!(source, LoadRecordSource::Demo(_)) {
-            *lock_ignoring_poison(&self.shared.full_demo_topics) = None;
+            *self.shared.full_demo_topics.lock() = None;
         }
         let id = WorkloadId(self.run_id + self.allocate_id());
         loads.insert(
@@ -242,14 +237,14 @@ impl WorkloadTasks {
     /// Ends the load with a name, or all, the demo included. Returns the names of those that ran.
     /// Records in flight are still tracked for a moment.
     pub(crate) fn stop_load(&self, name: Option<&str>) -> Vec<String> {
-        let loads = lock_ignoring_poison(&self.loads);
+        let loads = self.loads.lock();
         let selected = loads
             .iter()
             .filter(|(known, load)| load.is_running() && name.is_none_or(|name| name == *known));
         let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
         names.iter().for_each(|name| loads[name].stop());
         if names.iter().any(|name| name == DEMO) {
-            let readers = lock_ignoring_poison(&self.shared.consumers);
+            let readers = self.shared.consumers.lock();
             (1..=demo::CONSUMER_COUNT)
                 .filter_map(|number| readers.get(&demo::consumer_name(number)))
                 .for_each(BackgroundConsumerTask::leave);
@@ -259,18 +254,18 @@ impl WorkloadTasks {
 
     /// Whether the demo workload writes records.
     pub fn is_demo_running(&self) -> bool {
-        lock_ignoring_poison(&self.loads).get(DEMO).is_some_and(LoadProducerTask::is_running)
+        self.loads.lock().get(DEMO).is_some_and(LoadProducerTask::is_running)
     }
 
     /// The topics that are too large for further records of the demo workload; `None` until they
     /// are set after its start.
     pub fn full_demo_topics(&self) -> Option<BTreeSet<String>> {
-        lock_ignoring_poison(&self.shared.full_demo_topics).clone()
+        self.shared.full_demo_topics.lock().clone()
     }
 
     /// Sets the [full topics](WorkloadTasks::full_demo_topics).
     pub fn set_full_demo_topics(&self, topics: BTreeSet<String>) {
-        *lock_ignoring_poison(&self.shared.full_demo_topics) = Some(topics);
+        *self.shared.full_demo_topics.lock() = Some(topics);
     }
 
     /// Stops the demo, and waits a moment for its members to leave their group. Otherwise the first
@@ -287,7 +282,7 @@ impl WorkloadTasks {
         condition: fn(&BackgroundConsumerTask) -> bool,
         timeout: Duration,
     ) {
-        let holds = || lock_ignoring_poison(&self.shared.consumers).values().any(condition);
+        let holds = || self.shared.consumers.lock().values().any(condition);
         let started = Instant::now();
         while holds() && started.elapsed() < timeout {
             std::thread::sleep(LEAVE_POLL_INTERVAL);
@@ -297,16 +292,17 @@ impl WorkloadTasks {
     /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no
     /// longer followed.
     pub fn on_topic_deleted(&self, topic: &str) {
-        lock_ignoring_poison(&self.loads)
+        self.loads
+            .lock()
             .values()
             .filter(|load| load.is_running() && load.writes_only_to(topic))
             .for_each(LoadProducerTask::abort);
-        lock_ignoring_poison(&self.shared.ledger).on_topic_deleted(topic);
+        self.shared.ledger.lock().on_topic_deleted(topic);
     }
 
     /// The next notice about a reassignment that has failed, or has removed leftover throttles.
     pub fn take_reassignment_notice(&self) -> Option<String> {
-        lock_ignoring_poison(&self.reassigners).iter_mut().find_map(ReassignerTask::take_notice)
+        self.reassigners.lock().iter_mut().find_map(ReassignerTask::take_notice)
     }
 
     /// Runs a job, and blocks until it has ended. `None` if it was aborted.
@@ -317,7 +313,7 @@ impl WorkloadTasks {
         let (done, result) = mpsc::channel();
         let task = self.runtime.spawn(async move { drop(done.send(job.await)) });
 
-        let mut one_shots = lock_ignoring_poison(&self.one_shots);
+        let mut one_shots = self.one_shots.lock();
         one_shots.retain(|task| !task.is_finished());
         one_shots.push(task.abort_handle());
         drop(one_shots);
@@ -341,31 +337,33 @@ impl WorkloadTasks {
 
     /// Ends the producers and consumers that commands wait for. Those commands fail.
     pub fn abort_one_shots(&self) {
-        lock_ignoring_poison(&self.one_shots).drain(..).for_each(|task| task.abort());
+        self.one_shots.lock().drain(..).for_each(|task| task.abort());
     }
 
     /// Ends everything at once.
     pub fn shut_down(&self) {
-        lock_ignoring_poison(&self.loads).clear();
-        lock_ignoring_poison(&self.shared.consumers).clear();
-        lock_ignoring_poison(&self.tails).clear();
-        lock_ignoring_poison(&self.reassigners).clear();
+        self.loads.lock().clear();
+        self.shared.consumers.lock().clear();
+        self.tails.lock().clear();
+        self.reassigners.lock().clear();
     }
 
     /// Ends all background clients, and forgets their records and the registry's schemas, because
     /// `config` leads to another cluster.
     pub fn switch_cluster(&self, config: ConnectionConfig) {
-        lock_ignoring_poison(&self.shared.schemas).registry =
-            SchemaCache::for_cluster(&config).ok().flatten();
+        self.shared.schemas.lock().registry = SchemaCache::for_cluster(&config).ok().flatten();
         self.set_connection_config(config);
         self.shut_down();
-        *lock_ignoring_poison(&self.shared.ledger) = Ledger::default();
+        *self.shared.ledger.lock() = Ledger::default();
     }
 
     /// The newest generations of the groups of background consumers.
     pub fn group_generations(&self) -> BTreeMap<String, i32> {
         let mut newest = BTreeMap::new();
-        for (group, generation) in lock_ignoring_poison(&self.shared.consumers)
+        for (group, generation) in self
+            .shared
+            .consumers
+            .lock()
             .values()
             .filter_map(BackgroundConsumerTask::group_and_generation)
         {
@@ -377,7 +375,7 @@ impl WorkloadTasks {
 
     /// Reads or changes the ledger. Loads wait meanwhile.
     pub fn with_ledger<T>(&self, access: impl FnOnce(&mut Ledger) -> T) -> T {
-        access(&mut lock_ignoring_poison(&self.shared.ledger))
+        access(&mut self.shared.ledger.lock())
     }
 
     /// The ledger's report; `None` if there was no load. A record that is missing at an offset for
@@ -386,7 +384,7 @@ impl WorkloadTasks {
         &self,
         may_be_compacted: impl FnMut(&TopicPartition, i64) -> bool,
     ) -> Option<LedgerReport> {
-        let mut ledger = lock_ignoring_poison(&self.shared.ledger);
+        let mut ledger = self.shared.ledger.lock();
         ledger.forget_compacted_records(may_be_compacted);
         (!ledger.is_empty()).then(|| ledger.report())
     }
@@ -418,21 +416,18 @@ impl WorkloadTasks {
             self.shared.schemas(),
             request,
         );
-        lock_ignoring_poison(&self.tails).insert(id, tail);
+        self.tails.lock().insert(id, tail);
         id
     }
 
     /// Records that arrived since the last call, at most `limit`.
     pub fn poll_tail(&self, tail: TailId, limit: usize) -> TailUpdate {
-        lock_ignoring_poison(&self.tails)
-            .get(&tail)
-            .map(|tail| tail.poll(limit))
-            .unwrap_or_default()
+        self.tails.lock().get(&tail).map(|tail| tail.poll(limit)).unwrap_or_default()
     }
 
     /// Ends a tail. Unknown ids are ignored.
     pub fn close_tail(&self, tail: TailId) {
-        lock_ignoring_poison(&self.tails).remove(&tail);
+        self.tails.lock().remove(&tail);
     }
 }
 

@@ -3,9 +3,9 @@
 //!
 //! Not here: which records are written when (`load`), and the ledger (`ledger`).
 
+use super::WorkloadShared;
 use super::consumer::BackgroundConsumerTask;
 use super::ledger_consumer::run_ledger_consumer;
-use super::{WorkloadShared, lock_ignoring_poison};
 use kafkarium_base::time::Instant;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::admin::RetryingAdminRequest;
@@ -22,7 +22,8 @@ use kafkarium_workload::demo;
 use kafkarium_workload::ledger::WorkloadId;
 use kafkarium_workload::load::{BackgroundProducerStatus, LoadProducer};
 use kafkarium_workload::source::LoadRecordSource;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -73,7 +74,7 @@ impl LoadProducerTask {
             ..BackgroundProducerStatus::default()
         }));
 
-        lock_ignoring_poison(&shared.ledger).start_workload(id, source.acks());
+        shared.ledger.lock().start_workload(id, source.acks());
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
         let client_id = load.client_id.clone();
         let run = LoadTaskRunner {
@@ -90,14 +91,14 @@ impl LoadProducerTask {
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        lock_ignoring_poison(&self.status).is_running && !*self.stop.borrow()
+        self.status.lock().is_running && !*self.stop.borrow()
     }
 
     /// Its command and the number of its acknowledged records; `None` for the demo workload.
     pub(crate) fn command_and_acked(&self) -> Option<(ProduceRecordsCommandArgs, u64)> {
         let mut command = self.source.command()?.clone();
         command.records.rate = Some(*self.rate.borrow());
-        Some((command, lock_ignoring_poison(&self.status).acked))
+        Some((command, self.status.lock().acked))
     }
 
     pub(crate) fn to_own_client(&self, name: &str) -> OwnClient {
@@ -106,7 +107,7 @@ impl LoadProducerTask {
             name,
             self.source.topics(),
             *self.rate.borrow(),
-            lock_ignoring_poison(&self.status).acked,
+            self.status.lock().acked,
             is_paused,
         )
     }
@@ -132,7 +133,7 @@ impl LoadProducerTask {
     pub(crate) fn abort(&self) {
         self.stop.send_replace(true);
         self.task.abort();
-        lock_ignoring_poison(&self.shared.ledger).abandon_waiting_records(self.id, wall_ms());
+        self.shared.ledger.lock().abandon_waiting_records(self.id, wall_ms());
     }
 }
 
@@ -168,7 +169,7 @@ impl LoadTaskRunner {
         let (follower, ready) = self.start_ledger_consumer(start);
         self.start_demo_consumers(start);
         self.produce_until_done(load, &ready).await;
-        lock_ignoring_poison(&self.status).is_running = false;
+        self.status.lock().is_running = false;
         tokio::time::sleep(READER_LINGER).await;
         drop(follower);
     }
@@ -282,7 +283,7 @@ impl LoadTaskRunner {
     /// `consume --name`.
     fn start_demo_consumers(&self, start: StartOffset) {
         let LoadRecordSource::Demo(scope) = &self.source else { return };
-        let mut readers = lock_ignoring_poison(&self.shared.consumers);
+        let mut readers = self.shared.consumers.lock();
         // A stop reaches the load first, and its readers then: none may start after that.
         if *self.stopped.borrow() {
             return;
@@ -316,7 +317,7 @@ impl LoadTaskRunner {
 
             let mut is_ready = *has_reader.borrow();
             if let LoadRecordSource::Demo(scope) = &self.source {
-                let full_topics = lock_ignoring_poison(&self.shared.full_demo_topics);
+                let full_topics = self.shared.full_demo_topics.lock();
                 is_ready &= full_topics.is_some();
 
                 let mut scope = scope.clone();
@@ -326,7 +327,7 @@ impl LoadTaskRunner {
                 driver.client.set_source(LoadRecordSource::Demo(scope));
             }
 
-            let speed = *lock_ignoring_poison(&self.shared.speed);
+            let speed = *self.shared.speed.lock();
             driver.client.send_due_records(now, wall_ms(), speed, usize::from(is_ready));
             let is_done = driver.client.is_done(now);
             if !is_done {
@@ -335,12 +336,8 @@ impl LoadTaskRunner {
             }
 
             let now = Instant::from_millis(driver.now_ms());
-            driver.client.report_deliveries(
-                now,
-                &mut lock_ignoring_poison(&self.shared.ledger),
-                &mut |_| {},
-            );
-            *lock_ignoring_poison(&self.status) = driver.client.status;
+            driver.client.report_deliveries(now, &mut self.shared.ledger.lock(), &mut |_| {});
+            *self.status.lock() = driver.client.status;
             if is_done {
                 return;
             }

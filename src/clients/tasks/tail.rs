@@ -7,7 +7,6 @@
 
 use super::filtering::filtered_parts;
 use super::jobs::to_decoded_record;
-use super::lock_ignoring_poison;
 use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
@@ -15,8 +14,9 @@ use kafkarium_schemas::TopicSchemas;
 use kafkarium_view::{TailTopicState, TailUpdate, TopicTailRequest, TransactionMarker};
 use kafkarium_workload::scan::client::TopicScanClient;
 use kafkarium_workload::scan::{ScanItem, TopicScan};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
@@ -114,7 +114,7 @@ impl TailReader {
         request: &TopicTailRequest,
     ) -> TailReader {
         let shared = Arc::new(TailReaderShared::default());
-        lock_ignoring_poison(&shared.buffer).status.direction = request.direction;
+        shared.buffer.lock().status.direction = request.direction;
 
         let task = runtime.spawn(run_tail(
             config,
@@ -126,7 +126,7 @@ impl TailReader {
     }
 
     pub(super) fn poll(&self, limit: usize) -> TailUpdate {
-        let mut buffer = lock_ignoring_poison(&self.shared.buffer);
+        let mut buffer = self.shared.buffer.lock();
         let was_full = buffer.is_full();
         let update = buffer.take(limit);
 
@@ -158,7 +158,7 @@ async fn run_tail(
         TcpClientDriver::from_config(TopicScanClient::new(TopicScan::new(&request)), config);
 
     loop {
-        let is_full = lock_ignoring_poison(&shared.buffer).is_full();
+        let is_full = shared.buffer.lock().is_full();
         let items = driver.client.scan.take(if is_full { 0 } else { STEP_ITEMS });
         let has_more = !items.is_empty();
         let read = items.iter().filter(|item| matches!(item, ScanItem::Record(..))).count() as u64;
@@ -169,7 +169,7 @@ async fn run_tail(
             Vec::new()
         };
         let status = TailUpdate { read, ..take_scan_status(&mut driver) };
-        lock_ignoring_poison(&shared.buffer).push(matching, status);
+        shared.buffer.lock().push(matching, status);
 
         tokio::select! {
             () = driver.step(if has_more { Duration::ZERO } else { POLL_TIMEOUT }) => {}

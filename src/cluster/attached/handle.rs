@@ -7,8 +7,9 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_tasks::WorkloadTasks;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
@@ -53,7 +54,7 @@ pub(super) struct AttachedClusterInner {
 
 impl AttachedClusterInner {
     pub(super) fn lock_state(&self) -> MutexGuard<'_, AttachedObserverState> {
-        self.observed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.observed.lock()
     }
 
     /// Waits until a condition on the view holds, for `limit` at most. Returns whether it does.
@@ -62,10 +63,9 @@ impl AttachedClusterInner {
         limit: Duration,
         mut condition: impl FnMut(&mut AttachedObserverState) -> bool,
     ) -> bool {
-        let waited = self
-            .updated
-            .wait_timeout_while(self.lock_state(), limit, |observed| !condition(observed));
-        !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
+        let mut observed = self.lock_state();
+        let is_pending = |observed: &mut AttachedObserverState| !condition(observed);
+        !self.updated.wait_while_for(&mut observed, is_pending, limit).timed_out()
     }
 
     pub(super) fn now_ms(&self) -> u64 {

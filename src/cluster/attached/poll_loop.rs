@@ -10,8 +10,9 @@ use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::AttachedClusterStatus;
+use parking_lot::{Condvar, Mutex};
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 /// The observer receives new data at least this often.

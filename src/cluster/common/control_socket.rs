@@ -19,6 +19,7 @@ use base64::prelude::BASE64_STANDARD;
 use kafkarium_command::{CommandReplyJson, Reply, ReplyData, execute_line};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::cluster_api::{Caller, ClusterApi};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -28,8 +29,8 @@ use std::net::Shutdown;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -107,13 +108,6 @@ struct ControlServerState {
     connections: Mutex<BTreeMap<u64, UnixStream>>,
 }
 
-impl ControlServerState {
-    fn lock_connections(&self) -> MutexGuard<'_, BTreeMap<u64, UnixStream>> {
-        // The map is consistent after every operation, even if a thread panicked.
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 impl ControlSocketServer {
     /// Listens at `path`. Fails with `AddrInUse` if another process does.
     pub fn bind(path: &Path, api: Arc<dyn ClusterApi>) -> io::Result<ControlSocketServer> {
@@ -163,7 +157,7 @@ impl Drop for ControlSocketServer {
             let _ = accepting.join();
         }
 
-        for stream in self.shared.lock_connections().values() {
+        for stream in self.shared.connections.lock().values() {
             let _ = stream.shutdown(Shutdown::Both);
         }
 
@@ -244,7 +238,7 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
         };
 
         {
-            let mut connections = shared.lock_connections();
+            let mut connections = shared.connections.lock();
             if connections.len() >= MAX_CONNECTIONS {
                 continue;
             }
@@ -256,10 +250,10 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
             // The peer sees the connection end, whatever the reason. No other program needs the
             // error.
             let _ = serve_connection(stream, &*shared_by_connection.api);
-            shared_by_connection.lock_connections().remove(&number);
+            shared_by_connection.connections.lock().remove(&number);
         };
         if thread::Builder::new().name("control connection".to_owned()).spawn(serving).is_err() {
-            shared.lock_connections().remove(&number);
+            shared.connections.lock().remove(&number);
         }
     }
 }

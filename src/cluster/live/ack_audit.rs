@@ -10,9 +10,9 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_storage::BrokerStore;
 use kafkarium_view::ledger::LedgerReport;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long one query may read logs; the next query reads the rest.
@@ -26,7 +26,7 @@ impl Supervisor {
     /// Looks for lost records for a moment, if there can be new ones or a pass is unfinished.
     pub(super) fn continue_background_audit(&self) {
         let audit = &self.host.ack_audit;
-        let mut unfinished = audit.unfinished_pass.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unfinished = audit.unfinished_pass.lock();
         if audit.is_due.swap(false, Ordering::Relaxed) && !audit.lock().is_empty() {
             *unfinished = Some((AckAuditPass::default(), self.newest_image()));
         }
@@ -50,7 +50,7 @@ impl Supervisor {
     /// Runs a new pass for up to [`AUDIT_TIMEOUT`], and returns it with its metadata.
     pub(super) fn audit_acked_records(&self) -> (AckAuditPass, Arc<MetadataImage>) {
         let audit = &self.host.ack_audit;
-        let mut unfinished = audit.unfinished_pass.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unfinished = audit.unfinished_pass.lock();
 
         let image = self.newest_image();
         let mut pass = AckAuditPass::default();

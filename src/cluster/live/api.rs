@@ -20,8 +20,9 @@ use kafkarium_view::record_access::{
     RecordAccessError, RecordPosition, RecordQuery, RecordToProduce,
 };
 use kafkarium_workload::inventory::ClusterInventory;
+use parking_lot::Mutex;
 use serde_json::Value;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The most connections that other programs may have open.
@@ -189,7 +190,7 @@ impl ClusterApi for LiveClusterApi {
         };
 
         let mut page = EventPage { events: Vec::new(), has_gap, last_id: after };
-        let mut encoder = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut encoder = self.encoder.lock();
         encoder.encode_each(&self.cluster, &events, |event, json| {
             page.last_id = event.number;
             page.events

@@ -21,8 +21,8 @@ use kafkarium_view::{
     ViewRequest, ViewTimeMode,
 };
 use serde_json::Value;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 /// How often snapshots are requested while there are no events.
@@ -99,8 +99,7 @@ impl LiveCluster {
     /// Samples the offsets of groups while one has members, unless the cluster is watched anyway.
     /// The verdict on a group needs commits from a longer time than a command can wait.
     pub fn sample_groups(&self) {
-        let is_watched =
-            self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
+        let is_watched = self.inner.observer_thread.lock().strong_count() > 0;
         if !is_watched && self.inner.host.lock_subscriptions().has_members() {
             self.inner.refresh_snapshots();
         }
@@ -111,7 +110,7 @@ impl LiveCluster {
     /// # Errors
     /// If the operating system gives no thread.
     pub(super) fn ensure_observer_thread(&self) -> std::io::Result<Arc<ObserverThread>> {
-        let mut current = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.inner.observer_thread.lock();
         if let Some(thread) = current.upgrade() {
             return Ok(thread);
         }

@@ -5,7 +5,7 @@
 //! it ends.
 
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::Mutex;
 
 /// The most reports that wait. The host takes them twice a second, even if nothing watches it.
 const REPORTS_MAX: usize = 65_536;
@@ -23,12 +23,8 @@ pub(crate) struct HandedOverReports {
 pub(crate) struct ClientReportQueue(Mutex<HandedOverReports>);
 
 impl ClientReportQueue {
-    fn lock(&self) -> MutexGuard<'_, HandedOverReports> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn add(&self, reports: impl IntoIterator<Item = ConnectionTrafficReport>) {
-        let mut waiting = self.lock();
+        let mut waiting = self.0.lock();
         for report in reports {
             if waiting.reports.len() < REPORTS_MAX {
                 waiting.reports.push(report);
@@ -39,11 +35,11 @@ impl ClientReportQueue {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.lock().reports.is_empty()
+        self.0.lock().reports.is_empty()
     }
 
     pub(crate) fn take(&self) -> HandedOverReports {
-        std::mem::take(&mut self.lock())
+        std::mem::take(&mut self.0.lock())
     }
 }
 

@@ -9,8 +9,8 @@
 //! (the brokers' threads use [`LiveClock::real_deadline`]).
 
 use kafkarium_base::time::{Instant, WallTime};
+use parking_lot::RwLock;
 use std::ops::Range;
-use std::sync::{PoisonError, RwLock};
 use std::time::{Duration, Instant as RealInstant};
 
 /// How often the supervisor ticks.
@@ -106,13 +106,13 @@ impl Default for LiveClock {
 
 impl LiveClock {
     fn state(&self) -> LiveClockState {
-        self.state.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.state.read().clone()
     }
 
     /// Changes the state. `change` gets the real time, which is read under the lock so that it
     /// never goes back.
     fn update<R>(&self, change: impl FnOnce(&mut LiveClockState, RealInstant) -> R) -> R {
-        let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.write();
         let now = RealInstant::now();
         change(&mut state, now)
     }

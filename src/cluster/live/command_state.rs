@@ -3,7 +3,8 @@
 use kafkarium_cluster::execute::AwaitedMetadata;
 use kafkarium_faults::UndoStack;
 use kafkarium_view::command_history::CommandHistoryEntry;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// The most commands that the history keeps.
 const HISTORY_MAX: usize = 10_000;

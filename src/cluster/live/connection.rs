@@ -24,11 +24,12 @@ use kafkarium_protocol::codec::{
     EncodedKafkaFrame, RequestHeader, Response, ResponseEncodeError, encode_response,
 };
 use kafkarium_protocol::ids::ConnectionId;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
@@ -193,7 +194,7 @@ impl ClientConnection {
     }
 
     pub(super) fn lock_response_queue(&self) -> MutexGuard<'_, ResponseQueue> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Restarts the idle timeout.

@@ -42,7 +42,7 @@ use kafkarium_view::{
 };
 use kafkarium_workload::commands::WorkloadLauncher;
 use serde_json::Value;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// A broker that is still fenced after this long is reported.
@@ -134,8 +134,7 @@ impl LiveCluster {
     /// A transport that tries the controller first.
     fn tcp_transport(&self) -> Result<TcpTransport, String> {
         // While the cluster is watched, the known controller is recent.
-        let watching =
-            self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
+        let watching = self.inner.observer_thread.lock().upgrade();
         if watching.is_none() {
             self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         }
@@ -307,8 +306,7 @@ impl HostQueries for LiveCluster {
     }
 
     fn diagnose(&mut self, time: ObservationTime) -> Result<ClusterDiagnosisReport, CommandError> {
-        let is_watched =
-            self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
+        let is_watched = self.inner.observer_thread.lock().strong_count() > 0;
         let sampling_time = match time {
             ObservationTime::For(duration) => duration,
             // Without a console, nothing has sampled offsets and I/O yet.
@@ -395,7 +393,7 @@ impl HostQueries for LiveCluster {
 impl HostLifecycle for LiveCluster {
     fn with_lifecycle_lock<T>(&mut self, change: impl FnOnce(&mut Self) -> T) -> T {
         let lock = Arc::clone(&self.inner.lock_commands().lifecycle_lock);
-        let _one_at_a_time = lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = lock.lock();
         change(self)
     }
 

@@ -15,9 +15,10 @@ use kafkarium_config::security::authority::CertAuthority;
 use kafkarium_config::security::cert_resolver::CertResolver;
 use kafkarium_engine::access::{ListenerAuth, SecuredConnectionInfo};
 use kafkarium_protocol::ids::BrokerId;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// An additional listener of all brokers, with its advertised host, its ports and its security.
 #[derive(Debug)]
@@ -139,10 +140,6 @@ impl ExtraListener {
         second.into_iter().chain(further).map(Arc::new).collect()
     }
 
-    fn lock_ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, ExtraListenerPort>> {
-        self.ports.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Its options; `None`: it is a second port of the plain listener.
     pub(crate) fn options(&self) -> Option<&ExtraListenerOptions> {
         self.security.as_ref().map(|security| &security.options)
@@ -157,7 +154,7 @@ impl ExtraListener {
     pub(crate) fn port_of(&self, broker: BrokerId) -> u16 {
         let ports = self.options().map_or(&[][..], |options| &options.ports);
         match port_at(self.first_port, ports, self.port_index(broker)) {
-            0 => self.lock_ports().get(&broker).map_or(0, |entry| entry.port),
+            0 => self.ports.lock().get(&broker).map_or(0, |entry| entry.port),
             port => port,
         }
     }
@@ -199,12 +196,12 @@ impl ExtraListener {
             && let Some(reserved) = ports::reserve_port(address, cluster.adds_ipv6_loopback)
         {
             address = reserved.address;
-            self.lock_ports().entry(broker).or_default().reserved = Some(reserved);
+            self.ports.lock().entry(broker).or_default().reserved = Some(reserved);
         }
 
         let refused = |error| ClusterStartError::Listen { address, error };
         let bound = BoundPort::listen(address, cluster.adds_ipv6_loopback).map_err(refused)?;
-        self.lock_ports().entry(broker).or_default().port = bound.address.port();
+        self.ports.lock().entry(broker).or_default().port = bound.address.port();
         Ok(bound)
     }
 
@@ -232,7 +229,7 @@ impl ExtraListener {
             return None;
         };
 
-        let mut ports = self.lock_ports();
+        let mut ports = self.ports.lock();
         let resolver = ports.entry(broker).or_default().cert_resolver.get_or_insert_with(|| {
             let name = format!("broker {broker}");
             Arc::new(CertResolver::new(

@@ -3,8 +3,9 @@
 //!
 //! Not here: open connections (`connection.rs`).
 
+use parking_lot::Mutex;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -52,7 +53,7 @@ impl ClusterConnectionLimit {
 
     /// The warning about a refused connection; `None` if there was one recently.
     pub(crate) fn take_rejection_warning(&self) -> Option<String> {
-        let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_warning.lock();
         if last.is_some_and(|last| last.elapsed() < WARNING_INTERVAL) {
             return None;
         }

@@ -14,9 +14,9 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::DiskShortage;
 use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
+use parking_lot::{Condvar, Mutex};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How many events are kept.
@@ -178,10 +178,6 @@ pub(crate) struct LiveClusterEventHistory {
 }
 
 impl LiveClusterEventHistory {
-    fn lock(&self) -> MutexGuard<'_, LiveEventHistoryState> {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds an event of a broker, unless it is progress or a decision that is not committed yet.
     /// Returns whether an event was added: then [`LiveClusterEventHistory::notify_waiters`] has to
     /// follow, once for many.
@@ -192,7 +188,7 @@ impl LiveClusterEventHistory {
             return false;
         }
 
-        let mut state = self.lock();
+        let mut state = self.buffer.lock();
         let LiveEventHistoryState { events, committed, version } = &mut *state;
         let version_before = *version;
         committed.accept(event, |BrokerEvent { id, cause, at, kind }| {
@@ -222,7 +218,7 @@ impl LiveClusterEventHistory {
         cause: Option<CausalEventId>,
         event: HostHistoryEvent,
     ) {
-        let mut state = self.lock();
+        let mut state = self.buffer.lock();
         let number = state.events.last_number() + 1;
         state.events.push(ClusterEvent {
             number,
@@ -239,28 +235,26 @@ impl LiveClusterEventHistory {
 
     /// Reports a change that is no event, but that a caller may wait for.
     pub(crate) fn mark_changed(&self) {
-        self.lock().version += 1;
+        self.buffer.lock().version += 1;
         self.notify_waiters();
     }
 
     /// The number of changes, to be compared.
     pub(crate) fn change_count(&self) -> u64 {
-        self.lock().version
+        self.buffer.lock().version
     }
 
     /// Waits until something has changed since `last_version`, or for `limit`. Returns the new
     /// number.
     pub(crate) fn wait_for_change(&self, last_version: u64, limit: Duration) -> u64 {
-        let buffer = self.lock();
-        let waited =
-            self.changed.wait_timeout_while(buffer, limit, |buffer| buffer.version == last_version);
-        let (buffer, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut buffer = self.buffer.lock();
+        self.changed.wait_while_for(&mut buffer, |buffer| buffer.version == last_version, limit);
         buffer.version
     }
 
     /// Events after a number, oldest first, and whether some in between are no longer kept.
     pub(crate) fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
-        let buffer = self.lock();
+        let buffer = self.buffer.lock();
         let events = buffer.events.recent.events_after(number).cloned().collect();
         let has_gap = buffer.events.recent.missed_count_after(number) > 0;
         (events, has_gap)
@@ -268,7 +262,7 @@ impl LiveClusterEventHistory {
 
     /// The same for the events that the observer lacks.
     pub(crate) fn unobserved_events(&self) -> (Vec<ClusterEvent>, bool) {
-        let KeptEvents { recent, overflow, last_observed } = &self.lock().events;
+        let KeptEvents { recent, overflow, last_observed } = &self.buffer.lock().events;
         let events: Vec<ClusterEvent> =
             overflow.iter().chain(recent.events_after(*last_observed)).cloned().collect();
         let has_gap = events.first().is_some_and(|first| first.number > last_observed + 1);
@@ -276,13 +270,13 @@ impl LiveClusterEventHistory {
     }
 
     pub(crate) fn unobserved_count(&self) -> u64 {
-        let events = &self.lock().events;
+        let events = &self.buffer.lock().events;
         events.last_number() - events.last_observed
     }
 
     /// Notes that the observer has the events up to this number.
     pub(crate) fn mark_observed(&self, number: u64) {
-        let events = &mut self.lock().events;
+        let events = &mut self.buffer.lock().events;
         events.last_observed = number;
         events.overflow.retain(|event| event.number > number);
         events.overflow.shrink_to_fit();

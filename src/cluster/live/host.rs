@@ -39,9 +39,10 @@ use kafkarium_observer::subscriptions::GroupSubscriptions;
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// A link that delays a message by less than this does not explain why it is slow.
@@ -178,7 +179,7 @@ impl LiveHostState {
         }
 
         // Each new fault is an event, so this does not list the faults.
-        let mut observer = self.live_observer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut observer = self.live_observer.lock();
         // The observer gets the earlier events of brokers first, to keep the order of the history.
         observer.observe_new_events(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);
@@ -188,8 +189,7 @@ impl LiveHostState {
 
     /// Warns if elections keep failing because the disk is slow.
     pub(crate) fn record_vote(&self, vote: TimedVote) {
-        let must_warn =
-            self.slow_elections.lock().unwrap_or_else(PoisonError::into_inner).record(vote);
+        let must_warn = self.slow_elections.lock().record(vote);
         if must_warn {
             self.advise(vote.notice(), vote.warning());
         }
@@ -220,10 +220,10 @@ impl LiveHostState {
 
     /// Lets the clock wait for the brokers that are busy now, and reports those that have been.
     pub(crate) fn review_busy_brokers(&self) {
-        let mut tracker = self.busy_brokers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tracker = self.busy_brokers.lock();
         let mut busy_since = BTreeMap::new();
         if !self.clock.is_paused() {
-            for (id, mailbox) in &self.peer_mailboxes().running {
+            for (id, mailbox) in &self.peers.read().running {
                 busy_since.extend(mailbox.busy_since().map(|since| (*id, since)));
             }
         }
@@ -242,7 +242,7 @@ impl LiveHostState {
     /// For each running node, the longest time for which it has left its timers since the last
     /// call.
     pub(crate) fn take_longest_steps(&self) -> BTreeMap<BrokerId, Duration> {
-        let peers = self.peer_mailboxes();
+        let peers = self.peers.read();
         peers.running.iter().map(|(id, mailbox)| (*id, mailbox.take_longest_step())).collect()
     }
 
@@ -253,12 +253,12 @@ impl LiveHostState {
     }
 
     pub(crate) fn lock_delays(&self) -> MutexGuard<'_, HostDelays> {
-        self.delays.lock().unwrap_or_else(PoisonError::into_inner)
+        self.delays.lock()
     }
 
     /// The observer and its state, to read or to update.
     pub(crate) fn lock_observer(&self) -> MutexGuard<'_, LiveObserver> {
-        let mut observed = self.live_observer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut observed = self.live_observer.lock();
         if self.has_unobserved_faults.swap(false, Ordering::AcqRel) {
             observed.observer.set_faults(self.list_faults());
         }
@@ -278,7 +278,7 @@ impl LiveHostState {
 
     /// Adds a broker that starts.
     pub(crate) fn add_broker(&self, broker: BrokerId, mailbox: Arc<BrokerMailbox>) {
-        let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.write();
         peers.without_power.remove(&broker);
         peers.running.insert(broker, mailbox);
     }
@@ -291,7 +291,7 @@ impl LiveHostState {
         has_power: bool,
         cause: Option<CausalEventId>,
     ) {
-        let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.write();
         if peers.running.remove(&broker).is_none() {
             return;
         }
@@ -311,15 +311,11 @@ impl LiveHostState {
     }
 
     fn mailbox(&self, broker: BrokerId) -> Option<Arc<BrokerMailbox>> {
-        self.peer_mailboxes().running.get(&broker).cloned()
-    }
-
-    fn peer_mailboxes(&self) -> RwLockReadGuard<'_, PeerMailboxes> {
-        self.peers.read().unwrap_or_else(PoisonError::into_inner)
+        self.peers.read().running.get(&broker).cloned()
     }
 
     fn lock_faults(&self) -> MutexGuard<'_, LiveFaults> {
-        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
+        self.faults.lock()
     }
 
     /// A broker sends a message to another.
@@ -390,7 +386,7 @@ impl LiveHostState {
             return;
         }
 
-        let peers = self.peer_mailboxes();
+        let peers = self.peers.read();
         if !peers.without_power.contains(&to)
             && let Some(sender) = peers.running.get(&from)
         {
@@ -411,7 +407,7 @@ impl LiveHostState {
     }
 
     pub(crate) fn running_brokers(&self) -> BTreeSet<BrokerId> {
-        self.peer_mailboxes().running.keys().copied().collect()
+        self.peers.read().running.keys().copied().collect()
     }
 
     /// Gives a link its active faults. What it held arrives if it holds no longer, and what a cut
@@ -479,7 +475,7 @@ impl LiveHostState {
     }
 
     pub(crate) fn lock_request_counts(&self) -> MutexGuard<'_, ClientRequestCounts> {
-        self.request_counts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.request_counts.lock()
     }
 
     /// Whether a fault drops a client's request to a broker. If so, the fault counts it.
@@ -507,18 +503,18 @@ impl LiveHostState {
 
     /// The last subscriptions of groups. No other lock is taken while this one is held.
     pub(crate) fn lock_subscriptions(&self) -> MutexGuard<'_, GroupSubscriptions> {
-        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.subscriptions.lock()
     }
 
     /// The errors that clients have received. No other lock is taken while this one is held.
     pub(crate) fn lock_client_errors(&self) -> MutexGuard<'_, ClientErrorLog> {
-        self.client_errors.lock().unwrap_or_else(PoisonError::into_inner)
+        self.client_errors.lock()
     }
 
     /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and
     /// receiver.
     pub(crate) fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
-        let peers = self.peer_mailboxes();
+        let peers = self.peers.read();
         let received: Vec<_> =
             peers.running.iter().map(|(to, mailbox)| (*to, mailbox.received_traffic())).collect();
         drop(peers);
@@ -539,7 +535,7 @@ impl LiveHostState {
     /// Lets every broker check the clock again, after time was paused, resumed or changed its
     /// speed.
     pub(crate) fn wake_all(&self) {
-        for mailbox in self.peer_mailboxes().running.values() {
+        for mailbox in self.peers.read().running.values() {
             mailbox.wake_up();
         }
         self.history.mark_changed();

@@ -12,9 +12,10 @@ use kafkarium_base::config::ClusterConfig;
 use kafkarium_config::security::jwks;
 use kafkarium_engine::access::failure::LoginError;
 use kafkarium_engine::access::jwt::JwtValidator;
+use parking_lot::Mutex;
 use std::io;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// The minimum time between two fetches, unless the refresh interval is shorter.
@@ -34,7 +35,7 @@ pub(crate) struct JwksCache {
 impl JwksCache {
     /// The keys of the last refresh.
     pub(crate) fn latest_validator(&self) -> Option<Arc<JwtValidator>> {
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.latest.lock().clone()
     }
 
     /// Requests a fetch if a new key could explain a refused login. A provider may keep the key id,
@@ -94,8 +95,7 @@ pub(crate) fn start_refresh(
         while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
             match (jwks::load_validator(&config), keys.upgrade()) {
                 (Ok(loaded), Some(keys)) => {
-                    *keys.latest.lock().unwrap_or_else(PoisonError::into_inner) =
-                        loaded.map(Arc::new);
+                    *keys.latest.lock() = loaded.map(Arc::new);
                 }
                 (Err(reason), Some(_)) => {
                     // The URL may contain a password.

@@ -26,11 +26,12 @@ use kafkarium_protocol::peer::{
     CausalEventId, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse,
 };
 use kafkarium_storage::{BrokerStore, StorageThreadEvent};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant as RealInstant};
 
 /// An input of a broker.
@@ -212,10 +213,6 @@ pub(crate) struct BrokerMailbox {
 }
 
 impl BrokerMailbox {
-    fn lock(&self) -> MutexGuard<'_, BrokerInputQueueState> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Releases the lock, and wakes the broker's thread if it sleeps.
     fn notify(&self, mut inner: MutexGuard<'_, BrokerInputQueueState>) {
         if std::mem::take(&mut inner.is_asleep) {
@@ -226,7 +223,7 @@ impl BrokerMailbox {
 
     /// Adds an input.
     pub(crate) fn push(&self, item: BrokerMailboxItem) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if !inner.is_closed {
             self.enqueue(&mut inner, item);
             self.notify(inner);
@@ -244,7 +241,7 @@ impl BrokerMailbox {
 
     /// Moves inputs out of `items` into the queue, after delayed ones that are due.
     pub(crate) fn push_all(&self, items: &mut Vec<BrokerMailboxItem>, clock: &LiveClock) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner.is_closed {
             items.clear();
         } else if !items.is_empty() {
@@ -263,7 +260,7 @@ impl BrokerMailbox {
         message: PeerMessage,
         clock: &LiveClock,
     ) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner.is_closed {
             return;
         }
@@ -278,12 +275,12 @@ impl BrokerMailbox {
 
     /// Messages and bytes that came from each peer so far.
     pub(crate) fn received_traffic(&self) -> BTreeMap<BrokerId, PeerTraffic> {
-        self.lock().received.clone()
+        self.inner.lock().received.clone()
     }
 
     /// Adds a message that arrives at a given time.
     pub(crate) fn push_delayed(&self, at: Instant, item: BrokerMailboxItem) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if !inner.is_closed {
             inner.last_number += 1;
             let number = inner.last_number;
@@ -297,7 +294,7 @@ impl BrokerMailbox {
 
     /// Sends a control to the thread at once. False if the thread has ended.
     pub(crate) fn send_control(&self, control: PriorityMailboxMessage) -> bool {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner.is_closed {
             return false;
         }
@@ -309,21 +306,21 @@ impl BrokerMailbox {
 
     /// Suspends or resumes the broker: while it is suspended it processes only controls.
     pub(crate) fn set_suspended(&self, is_suspended: bool) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.is_suspended = is_suspended;
         self.notify(inner);
     }
 
     /// Lets the thread check the clock again, after time was paused, resumed or changed its speed.
     pub(crate) fn wake_up(&self) {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         self.notify(inner);
     }
 
     /// Removes the messages of a peer that are still in flight, and returns them in the order of
     /// their arrival.
     pub(crate) fn take_delayed_from(&self, peer: BrokerId) -> Vec<PeerMessage> {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let mut taken = Vec::new();
         // The heap is ordered by `Reverse`, so its sorted form begins with the latest arrival.
         for Reverse(delayed) in
@@ -342,7 +339,7 @@ impl BrokerMailbox {
         if !self.has_control.load(Ordering::Acquire) {
             return Vec::new();
         }
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         self.has_control.store(false, Ordering::Release);
         std::mem::take(&mut inner.controls)
     }
@@ -352,7 +349,7 @@ impl BrokerMailbox {
         if !self.has_urgent.load(Ordering::Acquire) {
             return Vec::new();
         }
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner.is_suspended {
             return Vec::new();
         }
@@ -362,13 +359,13 @@ impl BrokerMailbox {
 
     /// Whether something has arrived since the last [`BrokerMailbox::receive`].
     pub(crate) fn has_items(&self) -> bool {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         !inner.items.is_empty() || !inner.urgent.is_empty()
     }
 
     /// Notes that the thread has returned to its timers. Returns for how long it had left them.
     pub(crate) fn mark_timers_checked(&self, now: RealInstant) -> Duration {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let elapsed = now.saturating_duration_since(inner.busy_since.replace(now).unwrap_or(now));
         inner.longest_step = inner.longest_step.max(elapsed);
         elapsed
@@ -377,13 +374,13 @@ impl BrokerMailbox {
     /// Since when the thread has been working without a check of its timers. `None` if it sleeps,
     /// or if its broker is starting or suspended.
     pub(crate) fn busy_since(&self) -> Option<RealInstant> {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         if inner.is_suspended { None } else { inner.busy_since }
     }
 
     /// The longest time for which the thread has left its timers since the last call.
     pub(crate) fn take_longest_step(&self) -> Duration {
-        std::mem::take(&mut self.lock().longest_step)
+        std::mem::take(&mut self.inner.lock().longest_step)
     }
 
     /// Waits for inputs, and moves them into `items`, which has to be empty. Returns without any
@@ -394,7 +391,7 @@ impl BrokerMailbox {
         wake_at: Option<Instant>,
         clock: &LiveClock,
     ) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         loop {
             // While the broker is suspended or time is paused, inputs stay in the queue and no
             // timer expires.
@@ -429,13 +426,12 @@ impl BrokerMailbox {
 
             inner.is_asleep = true;
             inner.busy_since = None;
-            inner = match deadline {
-                None => self.wake.wait(inner).unwrap_or_else(PoisonError::into_inner),
+            match deadline {
+                None => self.wake.wait(&mut inner),
                 Some(at) => {
-                    let left = at.saturating_duration_since(RealInstant::now());
-                    self.wake.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0
+                    self.wake.wait_until(&mut inner, at);
                 }
-            };
+            }
             inner.is_asleep = false;
             inner.busy_since = Some(RealInstant::now());
         }
@@ -443,7 +439,7 @@ impl BrokerMailbox {
 
     /// Drops everything: the broker has ended.
     pub(crate) fn close(&self) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         *inner = BrokerInputQueueState { is_closed: true, ..BrokerInputQueueState::default() };
     }
 }

@@ -197,8 +197,7 @@ impl Supervisor {
         scope: impl Fn(&mut Observer, BrokerId) -> BrokerSnapshotScope,
     ) {
         // This lock is held to the end, so there is one refresh at a time.
-        let mut client_processes =
-            self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut client_processes = self.client_processes.lock();
 
         // The observer is not locked while the brokers answer, because their threads may need that
         // lock.
@@ -324,7 +323,7 @@ impl Supervisor {
 
     /// Whether reports wait for the search of their processes. During a refresh, none does.
     pub(super) fn awaits_client_processes(&self) -> bool {
-        self.client_processes.try_lock().is_ok_and(|resolver| resolver.has_pending_reports())
+        self.client_processes.try_lock().is_some_and(|resolver| resolver.has_pending_reports())
     }
 
     /// Searches the processes of the connections in new reports, and in those that wait.

@@ -11,9 +11,10 @@ use kafkarium_base::time::Instant;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_engine::quota::limit::QuotaType;
+use parking_lot::Mutex;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// How often time is checked while it is paused.
@@ -72,7 +73,7 @@ struct ConnectionRateState {
 impl ConnectionRateLimiter {
     /// Applies new quotas.
     pub(crate) fn update(&self, quotas: &Arc<QuotaImage>, windows: QuotaWindows) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state.quotas = Arc::clone(quotas);
         state.windows = windows;
         self.is_limited
@@ -86,7 +87,7 @@ impl ConnectionRateLimiter {
             return None;
         }
 
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let ConnectionRateState { quotas, windows, connections } = &mut *state;
         connections.record_connection(quotas, *windows, now, address).map(Duration::from_millis)
     }

@@ -9,9 +9,10 @@ use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// This many fingerprints are kept, over all partitions, and as many again until the next clean-up:
 /// 48 MiB.
@@ -69,12 +70,12 @@ impl SharedAckAudit {
     }
 
     pub(crate) fn lock_earlier_records(&self) -> MutexGuard<'_, EarlierRecords> {
-        self.earlier_records.lock().unwrap_or_else(PoisonError::into_inner)
+        self.earlier_records.lock()
     }
 
     /// Notes that `disk corrupt` has damaged a batch.
     pub(crate) fn on_batch_corrupted(&self, id: PartitionId, base_offset: i64) {
-        let mut corrupted = self.corrupted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut corrupted = self.corrupted.lock();
         if corrupted.len() == CORRUPTED_MAX {
             corrupted.pop_first();
         }
@@ -82,24 +83,24 @@ impl SharedAckAudit {
     }
 
     pub(crate) fn corrupted_batches(&self) -> CorruptedBatches {
-        self.corrupted.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.corrupted.lock().clone()
     }
 
     /// Keeps the replicas of a broker that ends. One that has not served has learned of no commit.
     pub(crate) fn on_broker_ended(&self, broker: &Broker) {
         if broker.serves_clients() {
             let replicas = broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
-            let mut last = self.last_replicas.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut last = self.last_replicas.lock();
             last.insert(broker.config().broker, replicas);
         }
     }
 
     pub(crate) fn take_last_replicas(&self) -> Vec<ReplicaStateReport> {
-        let mut last = self.last_replicas.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_replicas.lock();
         std::mem::take(&mut *last).into_values().flatten().collect()
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, AckAudit> {
-        self.audit.lock().unwrap_or_else(PoisonError::into_inner)
+        self.audit.lock()
     }
 }

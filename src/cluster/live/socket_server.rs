@@ -12,9 +12,10 @@ use crate::request_metrics::RequestMetrics;
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::frame::FrameSplitter;
 use kafkarium_protocol::ids::ConnectionId;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::mpsc::Receiver;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::task::AbortHandle;
 
@@ -92,7 +93,7 @@ impl SocketServer {
     pub(crate) fn lock_connections(
         &self,
     ) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+        self.connections.lock()
     }
 
     /// Reads the faults of the link to the clients again.
@@ -111,17 +112,13 @@ impl SocketServer {
     /// Adds a task that accepts on a port, to be ended with the rest. `closed` is disconnected when
     /// the port is closed.
     pub(crate) fn add_acceptor(&self, task: AbortHandle, closed: Receiver<()>) {
-        self.lock_acceptors().push(AcceptorTask { task, closed });
-    }
-
-    fn lock_acceptors(&self) -> MutexGuard<'_, Vec<AcceptorTask>> {
-        self.acceptors.lock().unwrap_or_else(PoisonError::into_inner)
+        self.acceptors.lock().push(AcceptorTask { task, closed });
     }
 
     /// Waits until the ports of a service that was shut are closed: the runtime does that in its
     /// own time.
     pub(crate) fn wait_ports_closed(&self) {
-        for AcceptorTask { task, closed } in std::mem::take(&mut *self.lock_acceptors()) {
+        for AcceptorTask { task, closed } in std::mem::take(&mut *self.acceptors.lock()) {
             // A thread that has panicked has not closed its ports.
             task.abort();
             // Nothing is ever sent: it ends with the sender, or the port is reported as in use.
@@ -131,7 +128,7 @@ impl SocketServer {
 
     /// Closes the ports and every connection.
     pub(crate) fn shut_down(&self, mode: CloseMode) {
-        for acceptor in self.lock_acceptors().iter() {
+        for acceptor in self.acceptors.lock().iter() {
             acceptor.task.abort();
         }
 

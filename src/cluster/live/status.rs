@@ -8,7 +8,8 @@
 use crate::history::BrokerExitReason;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_storage::StoreFaultControl;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// The state of a broker's process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -39,13 +40,9 @@ pub(crate) struct SharedBrokerStatus {
 }
 
 impl SharedBrokerStatus {
-    fn lock(&self) -> MutexGuard<'_, LiveBrokerStatusFields> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Marks it as running. True if anything is new.
     pub(crate) fn set_running(&self, is_fenced: bool, is_controller: bool) -> bool {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let is_new = inner.phase != BrokerThreadLifecycleState::Running
             || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
 
@@ -56,17 +53,17 @@ impl SharedBrokerStatus {
     }
 
     pub(crate) fn set_last_image(&self, image: Arc<MetadataImage>) {
-        self.lock().last_image = Some(image);
+        self.inner.lock().last_image = Some(image);
     }
 
     /// The metadata that it had applied when its process ended; `None` after the first call.
     pub(crate) fn take_last_image(&self) -> Option<Arc<MetadataImage>> {
-        self.lock().last_image.take()
+        self.inner.lock().last_image.take()
     }
 
     /// Sets the state of its process.
     pub(crate) fn set_phase(&self, phase: BrokerThreadLifecycleState) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if phase != BrokerThreadLifecycleState::Running {
             inner.is_controller = false;
         }
@@ -80,12 +77,12 @@ impl SharedBrokerStatus {
 
     /// The state of its process.
     pub(crate) fn phase(&self) -> BrokerThreadLifecycleState {
-        self.lock().phase.clone()
+        self.inner.lock().phase.clone()
     }
 
     /// It runs, is not fenced and not suspended.
     pub(crate) fn is_serving(&self) -> bool {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         inner.phase == BrokerThreadLifecycleState::Running
             && !inner.is_fenced
             && !inner.is_suspended
@@ -93,23 +90,23 @@ impl SharedBrokerStatus {
 
     /// Marks it as suspended, or not. A process that has ended is never suspended.
     pub(crate) fn set_suspended(&self, is_suspended: bool) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.is_suspended =
             is_suspended && !matches!(inner.phase, BrokerThreadLifecycleState::Ended(_));
     }
 
     /// It is frozen.
     pub(crate) fn is_suspended(&self) -> bool {
-        self.lock().is_suspended
+        self.inner.lock().is_suspended
     }
 
     /// Its store is open.
     pub(crate) fn set_store_fault_control(&self, store: StoreFaultControl) {
-        self.lock().store = Some(store);
+        self.inner.lock().store = Some(store);
     }
 
     /// Its store, while it is open.
     pub(crate) fn storage_fault_control(&self) -> Option<StoreFaultControl> {
-        self.lock().store.clone()
+        self.inner.lock().store.clone()
     }
 }

@@ -57,6 +57,7 @@ use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{MemoryStore, StoreOptions};
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::HostCapabilities;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
 use std::io;
@@ -64,7 +65,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -246,15 +247,15 @@ impl Supervisor {
     }
 
     pub(super) fn lock_brokers(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerHandle>> {
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
+        self.slots.lock()
     }
 
     pub(super) fn lock_commands(&self) -> MutexGuard<'_, LiveCommandState> {
-        self.commands.lock().unwrap_or_else(PoisonError::into_inner)
+        self.commands.lock()
     }
 
     pub(super) fn lock_manifest(&self) -> MutexGuard<'_, ClusterMembershipFile> {
-        self.manifest.lock().unwrap_or_else(PoisonError::into_inner)
+        self.manifest.lock()
     }
 
     /// The brokers, without dedicated controllers.
@@ -285,26 +286,23 @@ impl Supervisor {
                 demo_retention.on_tick(&supervisor);
             }
         })?;
-        *self.ticker.lock().unwrap_or_else(PoisonError::into_inner) = Some(ticker);
+        *self.ticker.lock() = Some(ticker);
         Ok(())
     }
 
     /// Waits for [`TICK_INTERVAL`]. Returns false as soon as the ticker has to end.
     fn wait_for_tick(&self) -> bool {
-        let is_stopped = self.is_ticker_stopped.lock().unwrap_or_else(PoisonError::into_inner);
-        let waited = self
-            .ticker_wake
-            .wait_timeout_while(is_stopped, TICK_INTERVAL, |is_stopped| !*is_stopped);
-        let (is_stopped, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut is_stopped = self.is_ticker_stopped.lock();
+        self.ticker_wake.wait_while_for(&mut is_stopped, |is_stopped| !*is_stopped, TICK_INTERVAL);
         !*is_stopped
     }
 
     fn stop_ticker(&self) {
-        *self.is_ticker_stopped.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        *self.is_ticker_stopped.lock() = true;
         self.ticker_wake.notify_all();
 
         // The ticker itself may drop the last handle, and a thread cannot join itself.
-        let ticker = self.ticker.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let ticker = self.ticker.lock().take();
         if let Some(ticker) =
             ticker.filter(|ticker| ticker.thread().id() != std::thread::current().id())
         {
@@ -406,7 +404,7 @@ impl Supervisor {
         slot.service = Some(Arc::clone(&service));
         slot.since = self.host.clock.now();
 
-        let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rng = self.rng.lock();
         let setup = BrokerThreadSetup {
             config: self.broker_config(&slot.member, &mut rng),
             location: match slot.memory.take() {
@@ -722,7 +720,7 @@ impl Supervisor {
     }
 
     fn random_directory_id(&self) -> DirectoryId {
-        DirectoryId(self.rng.lock().unwrap_or_else(PoisonError::into_inner).uuid())
+        DirectoryId(self.rng.lock().uuid())
     }
 
     /// Replaces a dead broker's disk by an empty one, with a new directory id.
@@ -755,7 +753,7 @@ impl Supervisor {
     /// # Errors
     /// If there are as many as there can be, or no port is free.
     pub(crate) fn add_broker(&self) -> Result<BrokerId, ClusterStartError> {
-        let _one_at_a_time = self.add_broker_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = self.add_broker_lock.lock();
 
         let last = self
             .lock_brokers()
@@ -802,7 +800,7 @@ impl Supervisor {
             address.set_port(last_port.saturating_add(1));
         } else if let Some(port) = ports::reserve_port(any_port, adds_ipv6) {
             address = port.address;
-            self.reserved_ports.lock().unwrap_or_else(PoisonError::into_inner).push(port);
+            self.reserved_ports.lock().push(port);
         }
         BoundPort::listen(address, adds_ipv6).or_else(|_| BoundPort::listen(any_port, adds_ipv6))
     }

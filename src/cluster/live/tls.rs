@@ -9,10 +9,11 @@ use bytes::BytesMut;
 use kafkarium_config::security::subject::distinguished_name;
 use kafkarium_net::x509::{self, SUPPORTED_KEYS};
 use kafkarium_observer::client_errors::CERTIFICATE_EXPIRED;
+use parking_lot::Mutex;
 use rustls::{AlertDescription, Error, ServerConfig, ServerConnection};
 use std::cell::RefCell;
 use std::io::{self, BufRead, IoSlice, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::net::TcpStream;
 
 /// The most bytes that are read from a socket at once.
@@ -52,10 +53,6 @@ impl TlsSession {
         TlsSession { session: Mutex::new(session) }
     }
 
-    fn lock(&self) -> MutexGuard<'_, ServerConnection> {
-        self.session.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Decrypts input into a buffer. `Ok(0)`: the client has ended; `WouldBlock`: no data for the
     /// broker has arrived yet.
     ///
@@ -67,7 +64,7 @@ impl TlsSession {
             input.resize(READ_BYTES, 0);
             let read = stream.try_read(input)?;
 
-            let mut session = self.lock();
+            let mut session = self.session.lock();
             let decrypted = decrypt(&mut session, &input[..read], buffer);
             if decrypted.is_err() {
                 // The alert. A client that does not read it sees the connection end.
@@ -94,7 +91,7 @@ impl TlsSession {
         stream: &TcpStream,
         pieces: &[IoSlice<'_>],
     ) -> io::Result<usize> {
-        let mut session = self.lock();
+        let mut session = self.session.lock();
         let encrypted = session.writer().write_vectored(pieces)?;
         let is_flushed = flush_tls(&mut session, stream)?;
         match encrypted {
@@ -107,12 +104,12 @@ impl TlsSession {
 
     /// Whether the handshake is not complete yet.
     pub(crate) fn is_handshaking(&self) -> bool {
-        self.lock().is_handshaking()
+        self.session.lock().is_handshaking()
     }
 
     /// Whether encrypted data was not written yet.
     pub(crate) fn wants_write(&self) -> bool {
-        self.lock().wants_write()
+        self.session.lock().wants_write()
     }
 
     /// Writes encrypted data. True when nothing is left.
@@ -120,19 +117,19 @@ impl TlsSession {
     /// # Errors
     /// Of the socket.
     pub(crate) fn flush(&self, stream: &TcpStream) -> io::Result<bool> {
-        flush_tls(&mut self.lock(), stream)
+        flush_tls(&mut self.session.lock(), stream)
     }
 
     /// Sends `close_notify`, if the socket takes it.
     pub(crate) fn send_close_notify(&self, stream: &TcpStream) {
-        let mut session = self.lock();
+        let mut session = self.session.lock();
         session.send_close_notify();
         drop(flush_tls(&mut session, stream));
     }
 
     /// The subject of the client's certificate; `None`: it has sent none.
     pub(crate) fn client_subject(&self) -> Option<String> {
-        distinguished_name(self.lock().peer_certificates()?.first()?)
+        distinguished_name(self.session.lock().peer_certificates()?.first()?)
     }
 }
 

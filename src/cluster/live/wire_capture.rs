@@ -20,9 +20,10 @@ use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use kafkarium_view::{CapturedMessageEndpoint, NetworkMessagesRequest, NetworkMessagesView};
+use parking_lot::{Mutex, RwLock};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
 
 /// The most events of a broker between two reads.
 const QUEUE_MAX: usize = 1_024;
@@ -57,13 +58,9 @@ impl WireCaptureQueue {
     /// Adds an event without ever waiting. It is lost if the reader has the lock, and the oldest is
     /// if the queue is full.
     fn push(&self, event: WireCaptureEvent) {
-        let mut events = match self.events.try_lock() {
-            Ok(events) => events,
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            Err(TryLockError::WouldBlock) => {
-                self.lost.fetch_add(1, Ordering::Relaxed);
-                return;
-            }
+        let Some(mut events) = self.events.try_lock() else {
+            self.lost.fetch_add(1, Ordering::Relaxed);
+            return;
         };
 
         if events.len() == QUEUE_MAX {
@@ -98,10 +95,6 @@ impl WireRecorder {
         self.watchers.load(Ordering::Relaxed) > 0
     }
 
-    fn lock_messages(&self) -> MutexGuard<'_, CapturedMessages> {
-        self.captured.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Starts recording for a reader.
     pub(crate) fn add_watcher(&self) {
         self.watchers.fetch_add(1, Ordering::Relaxed);
@@ -110,16 +103,15 @@ impl WireRecorder {
     /// Ends recording for a reader. The last one deletes what was recorded.
     pub(crate) fn remove_watcher(&self) {
         if self.watchers.fetch_sub(1, Ordering::Relaxed) == 1 {
-            self.queues.write().unwrap_or_else(PoisonError::into_inner).clear();
-            *self.lock_messages() = CapturedMessages::default();
+            self.queues.write().clear();
+            *self.captured.lock() = CapturedMessages::default();
         }
     }
 
     fn push(&self, broker: BrokerId, event: WireCaptureEvent) {
-        let queue =
-            self.queues.read().unwrap_or_else(PoisonError::into_inner).get(&broker).cloned();
+        let queue = self.queues.read().get(&broker).cloned();
         let queue = queue.unwrap_or_else(|| {
-            let mut queues = self.queues.write().unwrap_or_else(PoisonError::into_inner);
+            let mut queues = self.queues.write();
             Arc::clone(queues.entry(broker).or_default())
         });
         queue.push(event);
@@ -238,9 +230,8 @@ impl WireRecorder {
         is_paused: bool,
         running: &BTreeSet<BrokerId>,
     ) -> NetworkMessagesView {
-        let queues: Vec<Arc<WireCaptureQueue>> =
-            self.queues.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
-        let mut captured = self.lock_messages();
+        let queues: Vec<Arc<WireCaptureQueue>> = self.queues.read().values().cloned().collect();
+        let mut captured = self.captured.lock();
         captured.apply_queued_events(&queues);
 
         // A message to a broker that has ended never arrives.
@@ -259,7 +250,7 @@ const BODY_BYTES_MAX_U64: u64 = BODY_BYTES_MAX as u64;
 /// Takes all events of a queue.
 fn drain_queue(queue: &WireCaptureQueue) -> VecDeque<WireCaptureEvent> {
     let empty = VecDeque::with_capacity(QUEUE_MAX);
-    std::mem::replace(&mut *queue.events.lock().unwrap_or_else(PoisonError::into_inner), empty)
+    std::mem::replace(&mut *queue.events.lock(), empty)
 }
 
 impl CapturedMessages {

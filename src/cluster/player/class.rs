@@ -17,8 +17,9 @@ use kafkarium_lessons::{parse_lesson, reseed_incident};
 use kafkarium_live::{InterceptedRequest, LiveCluster, RequestAction, RequestInterceptor};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonState, LessonView};
+use parking_lot::Mutex;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
@@ -27,11 +28,6 @@ use std::time::Duration;
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a console checks whether its cluster runs an incident. That sends no request.
 const DETECTION_INTERVAL: Duration = Duration::from_millis(100);
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Consistent after every operation, even if a thread panicked.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Answers the students' requests on the brokers' ports.
 struct IncidentPublisher(Mutex<PublishedIncident>);
@@ -42,7 +38,7 @@ impl RequestInterceptor for IncidentPublisher {
     }
 
     fn own_response(&self, request: &Request) -> Option<Response> {
-        PublishedIncident::is_requested_by(request).then(|| lock(&self.0).to_response())
+        PublishedIncident::is_requested_by(request).then(|| self.0.lock().to_response())
     }
 }
 
@@ -51,7 +47,7 @@ impl IncidentPublisher {
         for query in MEASUREMENTS {
             let line = query.to_string();
             if let Reply::Done { text, .. } = cluster.execute(query) {
-                lock(&self.0).measurements.insert(line, text);
+                self.0.lock().measurements.insert(line, text);
             }
         }
     }
@@ -166,9 +162,9 @@ impl ClassIncident {
             let result = checker
                 .player
                 .check_repair(&checker.baseline, &mut LiveLessonHost::new(checker.cluster));
-            lock(&checker.publisher.0).is_solved = result.is_ok();
+            checker.publisher.0.lock().is_solved = result.is_ok();
 
-            let mut page = lock(&shared);
+            let mut page = shared.lock();
             page.is_checking = false;
             page.update(|progress| progress.end_check(result));
         };
@@ -187,7 +183,7 @@ fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>
     let published = cluster.fetch_incident();
 
     let Some(page) = page.upgrade() else { return };
-    let mut page = lock(&page);
+    let mut page = page.lock();
     page.is_starting = runs_incident && published.is_none();
     let Some(published) = published else { return };
 
@@ -213,7 +209,7 @@ fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>
 
 impl ClusterLesson for ClassIncident {
     fn take_view(&self) -> Option<LessonView> {
-        let mut page = lock(&self.page);
+        let mut page = self.page.lock();
         page.has_changed = false;
         let view = page.progress.as_ref()?.view();
         let state =
@@ -222,17 +218,17 @@ impl ClusterLesson for ClassIncident {
     }
 
     fn has_changed(&self) -> bool {
-        lock(&self.page).has_changed
+        self.page.lock().has_changed
     }
 
     fn conceals_cause(&self) -> bool {
-        let page = lock(&self.page);
+        let page = self.page.lock();
         page.is_starting
             || page.progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause())
     }
 
     fn handle_action(&self, action: &LessonReaderAction) {
-        let mut page = lock(&self.page);
+        let mut page = self.page.lock();
         match (action, page.progress.as_ref().map(|progress| progress.phase), &self.checker) {
             _ if page.is_checking => {}
             (LessonReaderAction::Next, Some(IncidentPhase::Repairing), Some(checker)) => {

@@ -119,6 +119,7 @@ pub struct LessonBackend<P, L> {
     apis: Option<(Arc<dyn ClusterApi>, SwappableApi)>,
 }
 
+// Not `parking_lot`, which would add its queues of waiting threads to the page.
 type SwappableApi = Arc<RwLock<Arc<dyn ClusterApi>>>;
 
 /// Forwards API calls to the cluster that the console shows.

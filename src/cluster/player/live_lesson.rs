@@ -15,8 +15,9 @@ use kafkarium_live::LiveCluster;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use kafkarium_view::{LessonReaderAction, LessonState, LessonView};
 use kafkarium_workload::inventory::ClusterInventory;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A live cluster as the host of a lesson.
@@ -96,13 +97,13 @@ impl LiveLesson {
 
 impl ClusterLesson for LiveLesson {
     fn take_view(&self) -> Option<LessonView> {
-        let mut shared_view = self.shared_view.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shared_view = self.shared_view.lock();
         shared_view.is_new = false;
         Some(shared_view.view.clone())
     }
 
     fn has_changed(&self) -> bool {
-        self.shared_view.lock().unwrap_or_else(PoisonError::into_inner).is_new
+        self.shared_view.lock().is_new
     }
 
     fn conceals_cause(&self) -> bool {
@@ -127,8 +128,7 @@ fn run_lesson(
     shared_view: &Mutex<SharedLessonView>,
 ) {
     let show = |progress: &LessonSession| {
-        *shared_view.lock().unwrap_or_else(PoisonError::into_inner) =
-            SharedLessonView { view: progress.view(), is_new: true };
+        *shared_view.lock() = SharedLessonView { view: progress.view(), is_new: true };
     };
 
     if progress.show_text_until_stop(host) {

@@ -112,6 +112,7 @@ fn match_or_translate(words: &[String]) -> Result<Command, CommandParseError> {
         return Err(CommandParseError::Empty);
     }
     // Built once: that takes a hundred times as long as to parse a line.
+    // Not `parking_lot`, which would add its queues of waiting threads to the page.
     static GRAMMAR: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(build_grammar()));
     let grammar = &mut *GRAMMAR.lock().unwrap_or_else(PoisonError::into_inner);
     let error = match match_command(grammar, words) {

@@ -7,11 +7,12 @@
 use super::JournalSegmentFile;
 use crate::WriteSeq;
 use bytes::Bytes;
+use parking_lot::RwLock;
 use rustix::buffer::spare_capacity;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 /// The file positions of unflushed writes, by the number of each segment's first write.
 #[derive(Debug, Default)]
@@ -34,7 +35,7 @@ impl JournalIndex {
         file: &Arc<JournalSegmentFile>,
         payload_positions: &[u64],
     ) {
-        let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
+        let mut segments = self.segments.write();
         let segment = segments.entry(first_op).or_insert_with(|| JournalSegmentPayloadPositions {
             file: Arc::clone(file),
             payload_positions: Vec::new(),
@@ -44,7 +45,7 @@ impl JournalIndex {
 
     /// Removes a segment whose writes are all in the database, before its file is reused.
     pub(crate) fn remove_segment(&self, first_op: WriteSeq) {
-        self.segments.write().unwrap_or_else(PoisonError::into_inner).remove(&first_op);
+        self.segments.write().remove(&first_op);
     }
 
     /// The first bytes of a write's payload; `None` if it is in the database by now.
@@ -62,7 +63,7 @@ impl JournalIndex {
     }
 
     fn locate_payload(&self, op: WriteSeq) -> Option<(Arc<JournalSegmentFile>, u64)> {
-        let segments = self.segments.read().unwrap_or_else(PoisonError::into_inner);
+        let segments = self.segments.read();
         let (first_op, segment) = segments.range(..=op).next_back()?;
         let at = segment.payload_positions.get(usize::try_from(op - first_op).ok()?)?;
         Some((Arc::clone(&segment.file), *at))

@@ -1,14 +1,14 @@
 //! The file of a segment, which stays open during writes and for some time after. A long load fills
 //! more segments than a process can have open files.
 
+use parking_lot::Mutex;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 
 use crate::files::{self, DataFile};
-use crate::lock_unpoisoned;
 
 /// The file of a journal segment, which can be closed and is then opened for each use.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl JournalSegmentFile {
     /// # Errors
     /// The disk's error.
     pub(crate) fn get_or_open(&self) -> io::Result<Arc<DataFile>> {
-        if let Some(file) = &*lock_unpoisoned(&self.open) {
+        if let Some(file) = &*self.open.lock() {
             return Ok(Arc::clone(file));
         }
         Ok(Arc::new(DataFile::open(&self.path)?))
@@ -62,7 +62,7 @@ impl JournalSegmentFile {
 
     /// Closes it after its last use.
     pub(crate) fn close(&self) {
-        *lock_unpoisoned(&self.open) = None;
+        *self.open.lock() = None;
     }
 }
 

@@ -37,19 +37,20 @@ use redb::{
 };
 
 use crate::checksummed_file::{ChecksummedFile, checksums_path};
-use crate::{WriteSeq, batch_size, files, lock_unpoisoned, panic_message};
+use crate::{WriteSeq, batch_size, files, panic_message};
 use bytes::Bytes;
 use holes::DamagedOffsetRanges;
 use kafkarium_base::panics::{catch_expected, silence_expected};
 use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::Duration;
 use stream::{chunk_containing, missing_byte_error, search_start_position, visit_headers};
 use vacuum::DatabaseSpaceUsage;
@@ -196,7 +197,7 @@ impl LogDatabase {
     }
 
     fn database(&self) -> Option<Arc<Database>> {
-        self.database.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.database.read().clone()
     }
 
     fn open_or_create(&self) -> Result<Arc<Database>> {
@@ -208,8 +209,7 @@ impl LogDatabase {
         } else {
             self.create_new()?
         });
-        *self.database.write().unwrap_or_else(PoisonError::into_inner) =
-            Some(Arc::clone(&database));
+        *self.database.write() = Some(Arc::clone(&database));
         Ok(database)
     }
 
@@ -308,7 +308,7 @@ impl LogDatabase {
             contents.meta.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));
         }
 
-        *lock_unpoisoned(&self.holes) = DamagedOffsetRanges::load(&read)?;
+        *self.holes.lock() = DamagedOffsetRanges::load(&read)?;
         self.flushed.store(contents.flushed, Ordering::Release);
         Ok(contents)
     }
@@ -341,7 +341,7 @@ impl LogDatabase {
     /// The part of these offsets that lies before the first known hole, and whether that is all of
     /// them.
     fn range_before_damage(&self, log: LogId, within: Range<i64>) -> Result<(Range<i64>, bool)> {
-        match lock_unpoisoned(&self.holes).first_within(log, &within) {
+        match self.holes.lock().first_within(log, &within) {
             Some(hole) if hole.start <= within.start => Err(DatabaseError::Hole(hole)),
             Some(hole) => Ok((within.start..hole.start, false)),
             None => Ok((within, true)),
@@ -498,7 +498,7 @@ impl LogDatabase {
         rows: &mut BTreeMap<LogId, StoredLogMetadata>,
     ) -> Result<()> {
         let database = self.open_or_create()?;
-        let mut holes = lock_unpoisoned(&self.holes).clone();
+        let mut holes = self.holes.lock().clone();
         let had_holes = !holes.is_empty();
 
         self.snapshot.clear();
@@ -566,7 +566,7 @@ impl LogDatabase {
         // A reader may have opened one meanwhile.
         self.snapshot.clear();
         if had_holes {
-            *lock_unpoisoned(&self.holes) = holes;
+            *self.holes.lock() = holes;
         }
         self.flushed.store(changes.last_op, Ordering::Release);
         self.set_space_usage(usage.unused_bytes, usage.has_deleted_log);
@@ -575,13 +575,13 @@ impl LogDatabase {
 
     /// The first damaged range of each log that has one.
     pub(crate) fn first_damaged_ranges(&self) -> Vec<(LogId, Range<i64>)> {
-        lock_unpoisoned(&self.holes).first_of_each_log().collect()
+        self.holes.lock().first_of_each_log().collect()
     }
 
     /// Waits until no other thread uses the database, and keeps them out.
     fn lock_exclusive(&self) -> RwLockWriteGuard<'_, Option<Arc<Database>>> {
         loop {
-            let database = self.database.write().unwrap_or_else(PoisonError::into_inner);
+            let database = self.database.write();
             if database.as_ref().is_none_or(|database| Arc::strong_count(database) == 1) {
                 self.snapshot.clear();
                 return database;
@@ -596,7 +596,7 @@ impl LogDatabase {
 impl Drop for LogDatabase {
     fn drop(&mut self) {
         self.snapshot.clear();
-        close(self.database.get_mut().unwrap_or_else(PoisonError::into_inner).take());
+        close(self.database.get_mut().take());
     }
 }
 

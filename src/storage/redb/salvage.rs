@@ -18,7 +18,7 @@ use crate::files::DataFile;
 use crate::flush::{StorageFlushChanges, StoredLogMetadata, UnflushedLogChanges};
 use crate::read_limit::ReadLimit;
 use crate::tail::{LogOffsetBounds, collect_within_max_bytes, meta_key_prefix, visit_headers};
-use crate::{WriteSeq, batch_size, files, lock_unpoisoned};
+use crate::{WriteSeq, batch_size, files};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -26,8 +26,8 @@ use kafkarium_protocol::ids::LogId;
 use redb::{ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 
 /// The number of bytes of batches that one transaction copies.
 const CHUNK_BYTES: u64 = 8 * 1024 * 1024;
@@ -101,7 +101,7 @@ impl LogDatabase {
         })?;
 
         if let Some(hole) = &found {
-            lock_unpoisoned(&self.holes).add(log, hole.clone());
+            self.holes.lock().add(log, hole.clone());
         }
         Ok(found)
     }
@@ -246,7 +246,7 @@ impl LogDatabase {
         files::remove_file(&temp_path).map_err(io_error)?;
         let new = LogDatabase::new(&temp_path, self.cache_bytes);
         let database = Arc::new(new.open_at(&temp_path)?);
-        *new.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
+        *new.database.write() = Some(database);
 
         let (contents, unreadable) = self.salvage_metadata(reason)?;
         lost.values = lost.values.or(unreadable.values);
@@ -268,16 +268,13 @@ impl LogDatabase {
             self.copy_log(*log, row, &new, &mut new_rows, last_op)?;
         }
 
-        let holes = lock_unpoisoned(&new.holes).clone();
+        let holes = new.holes.lock().clone();
         let database = new.database();
         self.move_into_place(&temp_path)?;
-        let old = std::mem::replace(
-            &mut *self.database.write().unwrap_or_else(PoisonError::into_inner),
-            database,
-        );
+        let old = std::mem::replace(&mut *self.database.write(), database);
         self.snapshot.clear();
         super::close(old);
-        *lock_unpoisoned(&self.holes) = holes;
+        *self.holes.lock() = holes;
         self.forget_unused_space();
         *rows = new_rows;
         Ok(())
@@ -308,7 +305,7 @@ impl LogDatabase {
 
         self.visit_salvaged_ranges(log, row.bounds.start..row.bounds.end, &mut |part| {
             match part {
-                SalvagedLogRange::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
+                SalvagedLogRange::Hole(hole) => new.holes.lock().add(log, hole),
                 SalvagedLogRange::Intact(batches) => {
                     bytes += batches.iter().map(batch_size).sum::<u64>();
                     waiting.bounds.end =

@@ -9,14 +9,14 @@ use super::compacted::{self, StoredCompactedBatchCursor};
 use super::stream::{read_stream, scan_stream};
 use super::{DATA, DbReadSnapshot, INDEX, LOGS, Result};
 use crate::flush::StoredLogMetadata;
-use crate::lock_unpoisoned;
 use crate::read_limit::ReadLimit;
 use crate::tail::{collect_within_max_bytes, visit_headers};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
+use parking_lot::Mutex;
 use redb::{Database, ReadableDatabase, ReadableTable};
 use std::ops::{ControlFlow, Range};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 impl DbReadSnapshot {
     fn open(database: &Database) -> Result<DbReadSnapshot> {
@@ -97,7 +97,7 @@ impl DbSnapshotCache {
     /// The tables as they are now.
     pub(super) fn get_or_open(&self, database: &Database) -> Result<Arc<DbReadSnapshot>> {
         // Under the lock: a snapshot from before a flush would else be kept after `forget`.
-        let mut last = lock_unpoisoned(&self.0);
+        let mut last = self.0.lock();
         match &*last {
             Some(snapshot) => Ok(Arc::clone(snapshot)),
             None => Ok(Arc::clone(last.insert(Arc::new(DbReadSnapshot::open(database)?)))),
@@ -107,7 +107,7 @@ impl DbSnapshotCache {
     /// Drops the snapshot.
     pub(super) fn clear(&self) {
         // Closed without the lock.
-        let last = lock_unpoisoned(&self.0).take();
+        let last = self.0.lock().take();
         drop(last);
     }
 }

@@ -9,7 +9,7 @@ use super::{
     DATA, DELETED_LOG_KEY, DatabaseError, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, STORE,
     TEMP_EXTENSION, UNUSED_KEY, catch_redb_panic, holes,
 };
-use crate::{files, lock_unpoisoned};
+use crate::files;
 use redb::{
     CompactionMode, Database, Key, ReadTransaction, ReadableDatabase, ReadableTable,
     TableDefinition, TableError, Value,
@@ -35,13 +35,13 @@ pub(crate) struct DatabaseSpaceUsage {
 
 impl LogDatabase {
     pub(crate) fn space_usage(&self) -> DatabaseSpaceUsage {
-        *lock_unpoisoned(&self.space_usage)
+        *self.space_usage.lock()
     }
 
     /// Measures the file after a change.
     pub(super) fn set_space_usage(&self, unused_bytes: u64, has_deleted_log: bool) {
         let file_bytes = self.path.metadata().map_or(0, |file| files::allocated_bytes(&file));
-        *lock_unpoisoned(&self.space_usage) = DatabaseSpaceUsage {
+        *self.space_usage.lock() = DatabaseSpaceUsage {
             file_bytes,
             unused_bytes,
             has_deleted_log: has_deleted_log && unused_bytes > 0,

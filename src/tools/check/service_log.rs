@@ -1,10 +1,11 @@
 //! What a service prints: all of it in a file, and its last lines and exception in memory.
 
 use crate::client::ClientLibrary;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// How many lines are kept in memory, and the length at which a line is split, in bytes.
 const LINES_KEPT: usize = 20;
@@ -32,27 +33,23 @@ impl ServiceLog {
         ServiceLog(Arc::new(Mutex::new(LogState { file: Some(file), ..LogState::default() })))
     }
 
-    fn lock(&self) -> MutexGuard<'_, LogState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn last_lines(&self) -> Vec<String> {
-        self.lock().last_lines.iter().cloned().collect()
+        self.0.lock().last_lines.iter().cloned().collect()
     }
 
     /// The last line with an exception since the previous call.
     pub(crate) fn take_exception(&self) -> Option<String> {
-        self.lock().exception.take()
+        self.0.lock().exception.take()
     }
 
     /// The framework that its lines name.
     pub(crate) fn framework(&self) -> Option<ClientLibrary> {
-        self.lock().framework
+        self.0.lock().framework
     }
 
     /// Adds a line of the check to the file.
     pub(crate) fn add_note(&self, text: &str) {
-        self.lock().write(format!("--- kafkarium check: {text}\n").as_bytes());
+        self.0.lock().write(format!("--- kafkarium check: {text}\n").as_bytes());
     }
 
     /// Adds the lines of a process to the log, until its output is closed.
@@ -64,7 +61,7 @@ impl ServiceLog {
             .read_until(b'\n', &mut line)
             .is_ok_and(|length| length > 0)
         {
-            let mut state = self.lock();
+            let mut state = self.0.lock();
             let text = String::from_utf8_lossy(&line).trim_end().to_owned();
             state.write(&line);
 

@@ -21,8 +21,8 @@ use kafkarium_protocol::messages::ProduceResponse;
 use kafkarium_protocol::records::{self, Record};
 use kafkarium_protocol::requests::LATEST_TIMESTAMP;
 use kafkarium_protocol::topic_names::validate_name;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use uuid::Uuid;
 
 /// The client ids of the check's own clients start with this.
@@ -700,7 +700,7 @@ pub(crate) struct SharedTraffic(Mutex<Traffic>);
 
 impl SharedTraffic {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Traffic> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

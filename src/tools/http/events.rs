@@ -12,9 +12,10 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use kafkarium_view::cluster_api::{ClusterApi, EventPage};
 use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
+use parking_lot::Mutex;
 use serde_json::json;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::watch;
 
@@ -80,10 +81,6 @@ impl Default for EventBroadcaster {
 }
 
 impl EventBroadcaster {
-    fn lock_ring(&self) -> MutexGuard<'_, EncodedEventRing> {
-        self.ring.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn format_event_id(&self, number: u64) -> String {
         format!("{:x}-{number}", self.run_id)
     }
@@ -96,7 +93,7 @@ impl EventBroadcaster {
     /// Appends a page of events to the ring, drops the oldest ones beyond its limits, and wakes the
     /// readers.
     fn add_events(&self, page: EventPage) {
-        let mut ring = self.lock_ring();
+        let mut ring = self.ring.lock();
         let last_at_ms = ring.events.back().map_or(0, |event| event.at_ms);
         let gap = page.has_gap.then(|| (last_at_ms, json!({ "event": "gap" })));
         let events = page.events.into_iter().map(|event| (event.at_ms, event.json));
@@ -123,7 +120,7 @@ impl EventBroadcaster {
 
     /// The number after which a reader starts.
     fn start_position(&self, from: EventStreamStart) -> u64 {
-        let events = &self.lock_ring().events;
+        let events = &self.ring.lock().events;
         match from {
             EventStreamStart::Now => events.last_number(),
             EventStreamStart::After(number) => number,
@@ -139,7 +136,7 @@ impl EventBroadcaster {
     /// The next event after a number, with its own number. Dropped events are reported as one
     /// event.
     fn next_after(&self, after: u64) -> Option<(u64, Event)> {
-        let events = &self.lock_ring().events;
+        let events = &self.ring.lock().events;
         let frame = |number, data: &str| {
             (number, Event::default().id(self.format_event_id(number)).data(data))
         };
@@ -254,7 +251,7 @@ mod tests {
         events.add_events(page(0..RING_EVENTS_MAX as u64 + 5));
         let lines = read(&events, EventStreamStart::After(2), 2).await;
         assert_eq!(lines, ["{\"event\":\"gap\",\"missed\":3}", "{\"at_ms\":5}"]);
-        assert_eq!(events.lock_ring().events.len(), RING_EVENTS_MAX);
+        assert_eq!(events.ring.lock().events.len(), RING_EVENTS_MAX);
     }
 
     #[test]

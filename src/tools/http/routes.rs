@@ -29,7 +29,7 @@ use kafkarium_view::status::StatusReport;
 use kafkarium_view::{LedgerView, PipelineGraph};
 use serde::Serialize;
 use serde_json::Value;
-use std::sync::{Arc, LazyLock, PoisonError};
+use std::sync::{Arc, LazyLock};
 use utoipa::{OpenApi, ToSchema};
 
 /// Runs a command of the command language, and answers when it has ended.
@@ -217,7 +217,7 @@ async fn get_recording(State(service): SharedApiState) -> HandlerResult {
 async fn get_metrics(State(service): SharedApiState) -> HandlerResult {
     let report = service.report(ClusterReportScope::default()).await?;
     let page = {
-        let mut watermarks = service.watermarks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watermarks = service.watermarks.lock();
         watermarks.record(&report);
         metrics::render_page(&report, &watermarks)
     };

@@ -44,6 +44,7 @@ use kafkarium_text::escape;
 use kafkarium_view::cluster_api::{
     ClusterApi, ClusterReportScope, ReportItemSelection, TopicLedger,
 };
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::fmt::{self, Display};
 use std::fs::{self, OpenOptions};
@@ -52,8 +53,8 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -451,7 +452,7 @@ impl Cluster {
         let seed = seed
             .into()
             .unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
-        self.seeds.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
+        self.seeds.lock().push(seed);
 
         let line = format!("chaos --seed {seed} --for {CHAOS_MAX}");
         let live = self.running_cluster().live.clone();
@@ -513,7 +514,7 @@ impl Cluster {
             self.running_cluster().api.events_after(self.start_event, Duration::ZERO)
         })
         .events;
-        let seeds = self.seeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let seeds = self.seeds.lock().clone();
 
         let events =
             facts.iter().map(|event| &event.json).filter(|event| !is_about_internal_topic(event));

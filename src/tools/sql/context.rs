@@ -4,7 +4,6 @@
 use super::decoding::{DecodedSqlValue, SqlValueDecoder};
 use super::held_records::HeldRecords;
 use super::json_index::JsonIndexCache;
-use super::lock_unpoisoned;
 use super::monitor::SqlQueryProgressHandle;
 use super::range::TopicScanRange;
 use super::spool::SqlJoinTopicCache;
@@ -19,10 +18,11 @@ use kafkarium_net::wall_ms;
 use kafkarium_protocol::records::Record;
 use kafkarium_schemas::wire;
 use kafkarium_tasks::retention_guard::RetentionGuard;
+use parking_lot::Mutex;
 use rusqlite::types::ValueRef;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex};
 use tokio::runtime::Handle;
 
 /// Records that replace those of a topic, each with its partition.
@@ -116,7 +116,7 @@ impl SqlContext {
         let (is_json, bytes) = match value {
             DecodedSqlValue::Null => (true, &[][..]),
             DecodedSqlValue::Text(text) => {
-                (lock_unpoisoned(&self.json_indexes).is_json(text), text.as_bytes())
+                (self.json_indexes.lock().is_json(text), text.as_bytes())
             }
             DecodedSqlValue::Blob(bytes) => (false, *bytes),
         };
@@ -139,7 +139,7 @@ impl SqlContext {
             .any(|name| sql.to_ascii_lowercase().contains(name));
         self.reads_json.store(reads_json, Ordering::Relaxed);
 
-        let mut state = lock_unpoisoned(&self.state);
+        let mut state = self.state.lock();
         state.spools.clear();
         state.projected_fields = None;
         state.retention_guards.clear();
@@ -150,14 +150,14 @@ impl SqlContext {
         &self,
         ends: impl Iterator<Item = (TopicPartition, (i64, i64))>,
     ) {
-        let mut state = lock_unpoisoned(&self.state);
+        let mut state = self.state.lock();
         for (partition, ends) in ends {
             state.offset_bounds.entry(partition.topic.clone()).or_default().insert(partition, ends);
         }
     }
 
     pub(super) fn offset_bounds(&self, topic: &str) -> PartitionOffsetRanges {
-        lock_unpoisoned(&self.state).offset_bounds.get(topic).cloned().unwrap_or_default()
+        self.state.lock().offset_bounds.get(topic).cloned().unwrap_or_default()
     }
 
     /// About how many records a topic has.
@@ -166,7 +166,7 @@ impl SqlContext {
     }
 
     pub(super) fn records_override(&self, topic: &str) -> Option<TopicRecordsOverride> {
-        lock_unpoisoned(&self.state).overrides.get(topic).cloned()
+        self.state.lock().overrides.get(topic).cloned()
     }
 
     /// Starts to read a topic within a range.
@@ -185,7 +185,7 @@ impl SqlContext {
         &self,
         topic: &str,
     ) -> Result<Arc<Mutex<SqlJoinTopicCache>>, String> {
-        if let Some(spool) = lock_unpoisoned(&self.state).spools.get(topic) {
+        if let Some(spool) = self.state.lock().spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
 
@@ -195,13 +195,13 @@ impl SqlContext {
             &self.decoder,
         )?;
         let spool = Arc::new(Mutex::new(spool));
-        lock_unpoisoned(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
+        self.state.lock().spools.insert(topic.to_owned(), Arc::clone(&spool));
         Ok(spool)
     }
 
     /// Checks and encodes a row that is inserted into a topic, and queues its record.
     pub(super) fn insert_row(&self, topic: &str, cells: &[ValueRef<'_>]) -> Result<(), String> {
-        lock_unpoisoned(&self.state).is_inserting = true;
+        self.state.lock().is_inserting = true;
         let mut record = writer::row_to_record(topic, cells)?;
         self.decoder.encode(&mut record, cells)?;
         if writer::has_timestamp(cells) {
@@ -212,7 +212,7 @@ impl SqlContext {
 
     /// Fails if the topic of a record would soon delete it, and keeps less than its source.
     fn check_retention(&self, record: &ProducerRecord) -> Result<(), String> {
-        let mut state = lock_unpoisoned(&self.state);
+        let mut state = self.state.lock();
         if state.allows_old_records {
             return Ok(());
         }
@@ -256,7 +256,7 @@ impl SqlContext {
 
         let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
         let refuses_text = self.decoder.refuses_text(&record.topic);
-        let mut state = lock_unpoisoned(&self.state);
+        let mut state = self.state.lock();
         if let Some(reason) = &state.insert_refusal {
             return Err(format!("nothing is inserted into {}: {reason}", record.topic));
         }
@@ -275,7 +275,7 @@ impl SqlContext {
     }
 
     fn write_record(&self, record: ProducerRecord) -> Result<(), String> {
-        let mut state = lock_unpoisoned(&self.state);
+        let mut state = self.state.lock();
         if matches!(state.insert_target, SqlInsertDestination::Empty) {
             state.insert_target = SqlInsertDestination::Cluster(InsertWriter::open(
                 &self.runtime,
@@ -298,13 +298,13 @@ impl SqlContext {
 
     /// Waits until all inserted records are committed, and returns how many there were.
     pub(super) fn commit_inserts(&self) -> Result<Option<u64>, String> {
-        let held = lock_unpoisoned(&self.state).held.take();
+        let held = self.state.lock().held.take();
         if let Some(held) = held {
             held.release(|record| self.write_record(record))?;
         }
 
-        lock_unpoisoned(&self.state).is_inserting = false;
-        match std::mem::take(&mut lock_unpoisoned(&self.state).insert_target) {
+        self.state.lock().is_inserting = false;
+        match std::mem::take(&mut self.state.lock().insert_target) {
             SqlInsertDestination::Empty | SqlInsertDestination::Collected(_) => Ok(None),
             SqlInsertDestination::Cluster(writer) => writer.finish(&self.runtime).map(Some),
         }
@@ -313,7 +313,7 @@ impl SqlContext {
     /// Drops the uncommitted records of a statement that has failed. If it has inserted into a
     /// topic, it returns the end of a sentence about the committed ones.
     pub(super) fn abandon_inserts(&self) -> Option<String> {
-        let mut state = lock_unpoisoned(&self.state);
+        let mut state = self.state.lock();
         let was_inserting = std::mem::take(&mut state.is_inserting);
         let target = std::mem::take(&mut state.insert_target);
         drop(state);

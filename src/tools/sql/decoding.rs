@@ -4,17 +4,17 @@
 //! Invariants: text is never inserted where the registry has a schema, because the topic's
 //! consumers could not decode it. A statement fails if the registry does not return a schema.
 
-use super::lock_unpoisoned;
 use bytes::Bytes;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_protocol::records::Record;
 pub(super) use kafkarium_schemas::KeyOrValue;
 use kafkarium_schemas::{PlainTextGuard, TextRefusal, TopicSchemas, wire};
+use parking_lot::Mutex;
 use rusqlite::ToSql;
 use rusqlite::types::{Assign, ValueRef};
 use serde_json::json;
 use std::borrow::Cow;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// A record's key or value as an SQL value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl SqlValueDecoder {
             Some(Ok(text)) => return Ok(DecodedSqlValue::Text(Cow::Owned(text))),
             // Errors of keys do not count: a binary number can begin like the prefix of a schema.
             Some(Err(reason)) if part == KeyOrValue::Value => {
-                let mut errors = lock_unpoisoned(&self.schema_errors);
+                let mut errors = self.schema_errors.lock();
                 let (count, _) = errors.get_or_insert((0, reason));
                 *count += 1;
             }
@@ -144,7 +144,7 @@ impl SqlValueDecoder {
 
     /// How many values have a schema that cannot decode them, and the first error.
     pub fn schema_errors(&self) -> Option<(u64, String)> {
-        lock_unpoisoned(&self.schema_errors).clone()
+        self.schema_errors.lock().clone()
     }
 }
 

@@ -4,7 +4,7 @@
 //! For JSON they return SQLite's own result, from a second connection.
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
-use super::lock_unpoisoned;
+use parking_lot::Mutex;
 use rusqlite::types::Value;
 use rusqlite::vtab::{
     Context, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection, VTabCursor,
@@ -12,7 +12,7 @@ use rusqlite::vtab::{
 use rusqlite::{Connection, Result, ffi, params};
 use std::borrow::Cow;
 use std::ffi::{CStr, c_int};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// The functions.
 const NAMES: [&CStr; 2] = [c"json_each", c"json_tree"];
@@ -141,7 +141,7 @@ unsafe impl VTabCursor for JsonEachCursor {
 
         let root = if values.len() > 1 { values.get(1)? } else { Value::Text("$".to_owned()) };
         self.arguments = [values.get(0)?, root];
-        let builtin_db = lock_unpoisoned(&self.builtin_db);
+        let builtin_db = self.builtin_db.lock();
         let mut statement = builtin_db.prepare_cached(&self.sql)?;
         let mut rows = statement.query(params![self.arguments[0], self.arguments[1]])?;
 

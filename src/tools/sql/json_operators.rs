@@ -6,13 +6,13 @@
 //! [`JsonIndexCache`], and SQLite evaluates the rest in a second connection.
 
 use super::json_index::{JsonIndexCache, JsonPathStep};
-use super::lock_unpoisoned;
+use parking_lot::Mutex;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Result};
 use std::borrow::Cow;
 use std::ffi::c_uint;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// How SQLite marks text that is JSON (`JSON_SUBTYPE`), so that `json_object` and others take it as
 /// it is.
@@ -44,15 +44,11 @@ pub(super) fn register(db: &Connection, cache: &Arc<Mutex<JsonIndexCache>>) -> R
         db.create_scalar_function(name, 2, flags, move |context| {
             let json = context.get_raw(0);
             let path = context.get_raw(1);
-            let value = match operator.evaluate_with_index(
-                &mut lock_unpoisoned(&cache),
-                &builtin_db,
-                json,
-                path,
-            ) {
-                Some(value) => value,
-                None => operator.evaluate_with_sqlite(&builtin_db, json, path),
-            }?;
+            let value =
+                match operator.evaluate_with_index(&mut cache.lock(), &builtin_db, json, path) {
+                    Some(value) => value,
+                    None => operator.evaluate_with_sqlite(&builtin_db, json, path),
+                }?;
 
             let subtype =
                 (operator == JsonOperator::Json && value != Value::Null).then_some(JSON_SUBTYPE);

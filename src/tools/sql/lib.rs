@@ -66,7 +66,7 @@ use statement::{count_rollbacks, sqlite_error_message, tokenize};
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use system_tables::EventRowsFn;
 use system_vtab::SystemTableCache;
 use table::TopicVirtualTable;
@@ -77,11 +77,6 @@ const TOPIC_MODULE: Module<TopicVirtualTable> = Module::update_module();
 
 /// Why an insert is refused before a `rollback`.
 const ROLLBACK_REFUSAL: &str = "a rollback follows, which cannot take back the records of a topic";
-
-fn lock_unpoisoned<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Consistent after every operation, even if a thread panicked.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Receives the rows of a result.
 pub trait RowSink {
@@ -223,12 +218,12 @@ impl SqlSession {
     /// Writes inserted records only after the last statement has succeeded, unless the statements
     /// read their topics.
     pub fn hold_inserts(&mut self) {
-        lock_unpoisoned(&self.shared.state).holds_inserts = true;
+        self.shared.state.lock().holds_inserts = true;
     }
 
     /// Lets inserts write rows that are older than the retention of their topic.
     pub fn allow_old_records(&mut self) {
-        lock_unpoisoned(&self.shared.state).allows_old_records = true;
+        self.shared.state.lock().allows_old_records = true;
     }
 
     /// [`SqlSession::run`] for the only statements of a session.
@@ -278,7 +273,7 @@ impl SqlSession {
         let mut batch = Batch::new(&self.db, sql);
         let mut rollbacks_left = count_rollbacks(sql);
         // An earlier run that has failed may have left some.
-        lock_unpoisoned(&self.shared.state).held = None;
+        self.shared.state.lock().held = None;
 
         while !self.shared.monitor.is_result_partial() {
             self.system_tables.clear();
@@ -303,15 +298,15 @@ impl SqlSession {
                 text = changed;
             }
             if !statement.readonly() {
-                lock_unpoisoned(&self.shared.state).source_topics =
+                self.shared.state.lock().source_topics =
                     self.catalog.source_topics(&self.db, &text)?;
             }
 
             rollbacks_left = rollbacks_left.saturating_sub(count_rollbacks(&text));
             let rollback_refusal = (rollbacks_left > 0).then(|| ROLLBACK_REFUSAL.to_owned());
-            lock_unpoisoned(&self.shared.state).insert_refusal =
+            self.shared.state.lock().insert_refusal =
                 self.insert_refusal.clone().or(rollback_refusal);
-            lock_unpoisoned(&self.shared.state).projected_fields =
+            self.shared.state.lock().projected_fields =
                 projection::projected_fields(&self.db, &text)?;
             let mut materialized = SqlTemporaryTopicTables::materialize_for_statement(
                 &self.db,
@@ -354,7 +349,7 @@ impl SqlSession {
 
     /// Whether inserted records wait for later statements, none of which can miss them.
     fn may_hold_longer(&self, sql: &str) -> bool {
-        let state = lock_unpoisoned(&self.shared.state);
+        let state = self.shared.state.lock();
         let (true, Some(held)) = (state.holds_inserts, &state.held) else { return false };
 
         let tokens = tokenize(sql);

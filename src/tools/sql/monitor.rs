@@ -1,10 +1,10 @@
 //! The progress of a running query, and its cancellation. The reader, SQLite and the caller are
 //! three threads.
 
-use super::lock_unpoisoned;
 use kafkarium_client::consumer::{ReadGap, ReadGaps};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 /// The most warnings that wait for their report.
 const WARNINGS_MAX: usize = 20;
@@ -83,23 +83,23 @@ impl SqlQueryProgressHandle {
 
     /// A sentence about the records that were deleted before they were read, since the last call.
     pub fn take_gaps(&self) -> Option<String> {
-        std::mem::take(&mut *lock_unpoisoned(&self.gaps)).to_text()
+        std::mem::take(&mut *self.gaps.lock()).to_text()
     }
 
     /// Where the result may differ from what its user expects, since the last call.
     pub fn take_warnings(&self) -> Vec<String> {
-        std::mem::take(&mut *lock_unpoisoned(&self.warnings))
+        std::mem::take(&mut *self.warnings.lock())
     }
 
     pub(super) fn warn(&self, warning: String) {
-        let mut warnings = lock_unpoisoned(&self.warnings);
+        let mut warnings = self.warnings.lock();
         if warnings.len() < WARNINGS_MAX && !warnings.contains(&warning) {
             warnings.push(warning);
         }
     }
 
     pub(super) fn add_gaps(&self, gaps: Vec<ReadGap>) {
-        lock_unpoisoned(&self.gaps).extend(gaps);
+        self.gaps.lock().extend(gaps);
     }
 
     pub(super) fn count_record(&self) {

@@ -7,15 +7,13 @@
 use super::cell::{format_cell, to_number};
 use super::decoding::SqlValueDecoder;
 use super::system_tables::EventRowsFn;
-use super::{
-    QueryError, QueryProgress, RowSink, SqlQueryProgressHandle, SqlSession, ValueRef,
-    lock_unpoisoned,
-};
+use super::{QueryError, QueryProgress, RowSink, SqlQueryProgressHandle, SqlSession, ValueRef};
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_tasks::console::RunningSqlQuery;
 use kafkarium_view::{CONSOLE_CLIENT_ID, SqlCell, SqlQueryState, SqlResult};
+use parking_lot::{Condvar, Mutex};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -95,7 +93,7 @@ impl RepeatingQuery {
 
 impl RunningSqlQuery for RepeatingQuery {
     fn state(&self) -> SqlQueryState {
-        let results = lock_unpoisoned(&self.shared.results);
+        let results = self.shared.results.lock();
         let percent = results.progress_at_start.map(|before| {
             let now = self.shared.monitor.progress();
             QueryProgress { done: now.done - before.done, total: now.total - before.total, ..now }
@@ -113,7 +111,7 @@ impl Drop for RepeatingQuery {
     fn drop(&mut self) {
         self.shared.is_cancelled.store(true, Ordering::Release);
         // The thread has seen the flag before its pause, or is woken.
-        drop(lock_unpoisoned(&self.shared.results));
+        drop(self.shared.results.lock());
         self.shared.wakeup.notify_all();
     }
 }
@@ -124,7 +122,7 @@ impl RepeatingQuerySharedState {
         while !self.is_cancelled() {
             let started = Instant::now();
             let not_json = self.monitor.checked_and_non_json_counts().1;
-            lock_unpoisoned(&self.results).progress_at_start = Some(self.monitor.progress());
+            self.results.lock().progress_at_start = Some(self.monitor.progress());
 
             let mut result = SqlResult::default();
             let problem = match session.run_read_only(sql, &mut result) {
@@ -138,7 +136,7 @@ impl RepeatingQuerySharedState {
 
             result.not_json = self.monitor.checked_and_non_json_counts().1 - not_json;
             if !problem.is_empty() {
-                let last = lock_unpoisoned(&self.results).result.as_deref().cloned();
+                let last = self.results.lock().result.as_deref().cloned();
                 result = SqlResult { problem, ..last.unwrap_or_default() };
             }
             self.publish_result(result);
@@ -151,16 +149,14 @@ impl RepeatingQuerySharedState {
     }
 
     fn publish_result(&self, result: SqlResult) {
-        let mut results = lock_unpoisoned(&self.results);
+        let mut results = self.results.lock();
         results.result = Some(Arc::new(result));
         results.progress_at_start = None;
         results.result_count += 1;
     }
 
     fn sleep_unless_cancelled(&self, time: Duration) {
-        let results = lock_unpoisoned(&self.results);
-        let rested = self.wakeup.wait_timeout_while(results, time, |_| !self.is_cancelled());
-        drop(rested.unwrap_or_else(PoisonError::into_inner));
+        self.wakeup.wait_while_for(&mut self.results.lock(), |_| !self.is_cancelled(), time);
     }
 }
 

@@ -6,12 +6,12 @@
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::SqlQueryProgressHandle;
-use super::lock_unpoisoned;
 use super::system_tables::{EventRowsFn, SystemTable, SystemTableSources, TABLES};
 use kafkarium_admin::unknown_offsets_warning;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_workload::COMMAND_TIMEOUT;
+use parking_lot::Mutex;
 use rusqlite::types::{Null, Value as Cell};
 use rusqlite::vtab::{
     Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection,
@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 use std::ffi::{CStr, CString, c_int};
 use std::fmt;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const MODULE: Module<SystemVirtualTable> = Module::read_only_module();
 /// After this many single requests, one request for all is cheaper.
@@ -67,12 +67,12 @@ impl SystemTableCache {
 
     /// Sets the source of the cluster's events.
     pub(crate) fn set_event_source(&self, event_source: EventRowsFn) {
-        *lock_unpoisoned(&self.event_source) = event_source;
+        *self.event_source.lock() = event_source;
     }
 
     /// Clears the cached responses for the next statement.
     pub(crate) fn clear(&self) {
-        lock_unpoisoned(&self.responses).clear();
+        self.responses.lock().clear();
     }
 
     /// The rows of a table, from the cache or the cluster: at least those with `filter_value`, and
@@ -82,7 +82,7 @@ impl SystemTableCache {
         table: &'static SystemTable,
         filter_value: Option<String>,
     ) -> std::result::Result<JsonRows, String> {
-        let mut responses = lock_unpoisoned(&self.responses);
+        let mut responses = self.responses.lock();
         let has_many_requests =
             responses.keys().filter(|(name, _)| *name == table.name).count() >= SINGLE_REQUESTS_MAX;
         let filter_value = if has_many_requests { None } else { filter_value };
@@ -93,7 +93,7 @@ impl SystemTableCache {
             return Ok(Arc::clone(rows));
         }
 
-        let mut connection = lock_unpoisoned(&self.connection);
+        let mut connection = self.connection.lock();
         if connection.is_none() {
             *connection = Some(
                 TcpTransport::from_config(self.config.clone())
@@ -104,7 +104,7 @@ impl SystemTableCache {
 
         transport.restart_timeout(COMMAND_TIMEOUT);
 
-        let events = &lock_unpoisoned(&self.event_source);
+        let events = &self.event_source.lock();
         let mut sources = SystemTableSources { transport, events, unknown_partitions: Vec::new() };
         let rows = Arc::new((table.fetch_rows)(&mut sources, filter_value.as_deref())?);
 

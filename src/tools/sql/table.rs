@@ -8,11 +8,11 @@
 
 use super::context::SqlContext;
 use super::decoding::{DecodedSqlValue, KeyOrValue, SqlRecordRow};
-use super::lock_unpoisoned;
 use super::range::{self, OFFSET_COLUMN, PARTITION_COLUMN, TIMESTAMP_COLUMN, TopicScanRange};
 use super::spool::{SqlJoinTopicCache, SqlTopicCacheCursor};
 use super::topic_reader::TopicScanReader;
 use kafkarium_protocol::records::Record;
+use parking_lot::Mutex;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::vtab::{
@@ -24,7 +24,7 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::ffi::{CStr, c_int};
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// The columns, in the order of the numbers below.
 const DECLARATION: &CStr = c"create table topic (\"partition\" integer, \"offset\" integer, \"timestamp\" integer, \"key\" text, \"value\" text, \
@@ -134,7 +134,7 @@ unsafe impl VTab for TopicVirtualTable {
     }
 
     fn open(&self) -> Result<SqlTopicTableCursor> {
-        let projected_fields = lock_unpoisoned(&self.shared.state).projected_fields.clone();
+        let projected_fields = self.shared.state.lock().projected_fields.clone();
         Ok(SqlTopicTableCursor {
             base: ffi::sqlite3_vtab_cursor::default(),
             topic: Arc::clone(&self.topic),
@@ -256,7 +256,7 @@ impl SqlTopicTableCursor {
         let DecodedSqlValue::Text(text) = value else { return Ok(None) };
 
         if let Some(fields) = &self.projected_fields
-            && let Some(index) = lock_unpoisoned(&self.shared.json_indexes).get(&text)
+            && let Some(index) = self.shared.json_indexes.lock().get(&text)
             && let Some(projected) = index.project(fields)
         {
             return Ok(Some(projected));
@@ -275,9 +275,7 @@ impl SqlTopicTableCursor {
                     .collect(),
                 None => Vec::new(),
             },
-            SqlTopicRowSource::Spooled(spool, position) => {
-                lock_unpoisoned(spool).next_page(position)?
-            }
+            SqlTopicRowSource::Spooled(spool, position) => spool.lock().next_page(position)?,
         };
         self.rows.reverse();
         Ok(())

@@ -6,10 +6,10 @@
 //! Not here: what the bytes mean (`decoder`).
 
 use super::decoder::{InputDecoder, SEQUENCE_TIMEOUT, TerminalEvent};
+use parking_lot::{Mutex, MutexGuard};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// For how long after a query its response is expected.
@@ -40,7 +40,7 @@ impl InputReader {
 fn lock_reader() -> MutexGuard<'static, InputReader> {
     static READER: Mutex<InputReader> =
         Mutex::new(InputReader { decoder: InputDecoder::new(), read_at: None, queried_at: None });
-    READER.lock().unwrap_or_else(PoisonError::into_inner)
+    READER.lock()
 }
 
 /// Notes that the cursor was queried. Until the response, ESC waits longer before it counts as a

@@ -36,10 +36,11 @@ use decoder::TerminalEvent;
 use kafkarium_base::panics::is_expected;
 use kafkarium_text::escape;
 use output::TerminalOutput;
+use parking_lot::Mutex;
 use std::io::{self, Write};
+use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Mutex, Once, PoisonError};
 use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 
@@ -58,8 +59,7 @@ pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
     crossterm::style::force_color_output(true);
 
     install_panic_hook();
-    *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner) =
-        Some(std::thread::current().id());
+    *CONSOLE_THREAD.lock() = Some(std::thread::current().id());
     ACTIVE.store(true, Ordering::SeqCst);
 
     // After a stop the shell has reset the terminal, but crossterm still counts it as raw.
@@ -89,7 +89,7 @@ pub fn restore() {
     let _ = execute!(out, EndSynchronizedUpdate, DisableBracketedPaste, LeaveAlternateScreen, Show);
     let _ = disable_raw_mode();
 
-    let panics = std::mem::take(&mut *OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner));
+    let panics = std::mem::take(&mut *OTHER_PANICS.lock());
     for panic in panics {
         let _ = writeln!(escape::sanitized_stderr(), "{panic}");
     }
@@ -135,11 +135,11 @@ fn install_panic_hook() {
     HOOKED.call_once(|| {
         let earlier = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
-            let console_thread = *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner);
+            let console_thread = *CONSOLE_THREAD.lock();
             if ACTIVE.load(Ordering::SeqCst)
                 && (is_expected() || console_thread != Some(std::thread::current().id()))
             {
-                let mut others = OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut others = OTHER_PANICS.lock();
                 let message = info.to_string();
                 // A simulated cluster may fail the same assertion for every view.
                 if !others.contains(&message) {

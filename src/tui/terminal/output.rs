@@ -7,12 +7,12 @@
 //!
 //! Not here: what is written.
 
+use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::io::Errno;
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How long a write may take once the process has to end.
@@ -40,7 +40,7 @@ struct WriterThread {
 fn lock_state() -> MutexGuard<'static, OutputState> {
     static STATE: Mutex<OutputState> =
         Mutex::new(OutputState { pending: Vec::new(), writer: None, is_given_up: false });
-    STATE.lock().unwrap_or_else(PoisonError::into_inner)
+    STATE.lock()
 }
 
 /// Notes that a signal has asked the process to end, so that a blocked write fails.

@@ -7,11 +7,11 @@ use crate::support::terminal::PtyTerminal;
 use crate::support::{ServerProcess, eventually, isolated_command, kafkarium_command};
 use clap::error::ErrorKind as ClapErrorKind;
 use kafkarium::cli;
+use parking_lot::Mutex;
 use std::ffi::OsString;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
-use std::sync::Mutex;
 use tokio::net::TcpSocket;
 
 /// `LINE => TEXT`: the line succeeds and prints the text; with `=` before it, nothing else. Later

@@ -12,12 +12,13 @@ use kafkarium_attached::{AttachedBackend, ChangePermission};
 use kafkarium_command::{CommandRoute, command_docs, parse_line, split_words};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_view::cluster_api::ClusterApi;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Stdio;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -78,7 +79,7 @@ impl Tunnel {
     }
 
     fn point_at(&self, port: Option<u16>) {
-        let mut target = self.target.lock().expect("no panic");
+        let mut target = self.target.lock();
         for client in &target.clients {
             let _ = client.shutdown(Shutdown::Both);
         }
@@ -87,8 +88,8 @@ impl Tunnel {
 
     /// The requests that the present cluster has got, apart from those that can only read.
     fn changes(&self) -> Vec<&'static str> {
-        let target = self.target.lock().expect("no panic");
-        let keys = target.api_keys.lock().expect("no panic");
+        let target = self.target.lock();
+        let keys = target.api_keys.lock();
         let received = ApiKey::ALL.iter().filter(|api| keys.contains(&api.key()));
         let reads = ["ApiVersions", "Metadata", "Fetch", "List", "Describe", "OffsetF"];
         let names = received.map(|api| api.name());
@@ -109,7 +110,7 @@ impl Drop for Tunnel {
 
 fn accept_clients(listener: &TcpListener, target: &Mutex<TunnelTarget>) {
     for client in listener.incoming().flatten() {
-        let mut target = target.lock().expect("no panic");
+        let mut target = target.lock();
         let Some(port) = target.port else { return };
         let Ok(broker) = TcpStream::connect(("127.0.0.1", port)) else { continue };
 
@@ -137,7 +138,7 @@ fn forward_request(
     let mut frame = vec![0; u32::from_be_bytes(length) as usize];
     client.read_exact(&mut frame)?;
 
-    api_keys.lock().expect("no panic").insert(i16::from_be_bytes([frame[0], frame[1]]));
+    api_keys.lock().insert(i16::from_be_bytes([frame[0], frame[1]]));
     broker.write_all(&[&length, &frame[..]].concat())
 }
 

@@ -6,12 +6,13 @@
 
 use crate::support::kafka_clients::{client_config, read_partition};
 use crate::support::{ServerProcess, TIMEOUT};
+use parking_lot::{Condvar, Mutex};
 use rdkafka::ClientContext;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer, ProducerContext};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -51,7 +52,7 @@ impl ClientContext for DeliveryContext {
     fn error(&self, error: KafkaError, reason: &str) {
         // A fatal error stops an idempotent producer for good; others are connections that broke.
         if error.rdkafka_error_code() == Some(RDKafkaErrorCode::Fatal) {
-            self.0.ledger.lock().expect("not poisoned").failed.push(format!("fatal: {reason}"));
+            self.0.ledger.lock().failed.push(format!("fatal: {reason}"));
         }
     }
 }
@@ -60,7 +61,7 @@ impl ProducerContext for DeliveryContext {
     type DeliveryOpaque = Box<u64>;
 
     fn delivery(&self, result: &DeliveryResult<'_>, number: Box<u64>) {
-        let mut ledger = self.0.ledger.lock().expect("not poisoned");
+        let mut ledger = self.0.ledger.lock();
         match result {
             Ok(record) => {
                 let partition = usize::try_from(record.partition()).expect("a partition");
@@ -128,7 +129,7 @@ impl Load {
     /// # Errors
     /// What failed, or where nothing was acknowledged.
     pub fn wait_progress(&self, within: Duration) -> Result<(), String> {
-        let mut ledger = self.shared.ledger.lock().expect("not poisoned");
+        let mut ledger = self.shared.ledger.lock();
         let sent = ledger.sent;
         let started = Instant::now();
         loop {
@@ -146,18 +147,13 @@ impl Load {
             if started.elapsed() > within {
                 return Err(format!("nothing is acknowledged in partitions {behind:?}"));
             }
-            ledger = self
-                .shared
-                .changed
-                .wait_timeout(ledger, Duration::from_millis(100))
-                .expect("not poisoned")
-                .0;
+            self.shared.changed.wait_for(&mut ledger, Duration::from_millis(100));
         }
     }
 
     /// How many are acknowledged.
     pub fn acknowledged(&self) -> usize {
-        self.shared.ledger.lock().expect("not poisoned").acknowledged.iter().map(Vec::len).sum()
+        self.shared.ledger.lock().acknowledged.iter().map(Vec::len).sum()
     }
 
     /// Ends it when every record is acknowledged; gives how many, and the longest time without an
@@ -165,7 +161,7 @@ impl Load {
     pub fn stop(&mut self) -> (usize, Duration) {
         self.shared.is_stopped.store(true, Ordering::Relaxed);
         self.thread.take().expect("stopped once").join().expect("the load did not panic");
-        let ledger = self.shared.ledger.lock().expect("not poisoned");
+        let ledger = self.shared.ledger.lock();
         assert!(ledger.failed.is_empty(), "{:?}", ledger.failed);
         let acknowledged = ledger.acknowledged.iter().map(Vec::len).sum();
         assert_eq!(
@@ -178,7 +174,7 @@ impl Load {
 
     /// Reads everything back and holds it against the ledger.
     pub fn verify(&self, server: &ServerProcess) {
-        let ledger = self.shared.ledger.lock().expect("not poisoned");
+        let ledger = self.shared.ledger.lock();
         for (partition, acknowledged) in ledger.acknowledged.iter().enumerate() {
             let name = format!("{}-{partition}", self.topic);
             let found =
@@ -219,7 +215,7 @@ fn produce_loop(producer: &BaseProducer<DeliveryContext>, shared: &LoadState, to
         }
         let partition = usize::try_from(sent).expect("small") % PARTITIONS;
         let number = {
-            let mut ledger = shared.ledger.lock().expect("not poisoned");
+            let mut ledger = shared.ledger.lock();
             ledger.sent[partition] += 1;
             ledger.sent[partition] - 1
         };

@@ -6,6 +6,7 @@ use super::groups::group_command;
 use crate::support::child_process::ChildProcess;
 use crate::support::kafka_clients::{client_config, create_topic, read_partition};
 use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
+use parking_lot::Mutex;
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -13,7 +14,7 @@ use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
 use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 const TOPIC: &str = "orders";
@@ -69,16 +70,14 @@ impl ConsumerProcess {
                     || parts.next().and_then(|part| part.parse::<i64>().ok()).expect("a number");
                 let partition = number();
                 let offset = number();
-                read.lock()
-                    .expect("no panic")
-                    .push((i32::try_from(partition).expect("small"), offset));
+                read.lock().push((i32::try_from(partition).expect("small"), offset));
             }
         });
         ConsumerProcess { child, lines }
     }
 
     fn records(&self) -> Vec<(i32, i64)> {
-        self.lines.lock().expect("no panic").clone()
+        self.lines.lock().clone()
     }
 
     fn interrupt(mut self) -> ExitStatus {

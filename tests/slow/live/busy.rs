@@ -9,10 +9,11 @@ use kafkarium_live::{
     RequestInterceptor,
 };
 use kafkarium_protocol::ids::BrokerId;
+use parking_lot::Mutex;
 use std::io::Write;
 use std::net::TcpStream;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 const BUSY: BrokerId = BrokerId(1);
@@ -31,7 +32,7 @@ impl RequestInterceptor for Blocker {
         if request.header.client_id.as_deref() == Some("busy") {
             self.has_begun.send(()).expect("the test runs");
             // A test that fails drops the sender.
-            let _ = self.may_end.lock().expect("whole").recv_timeout(TIMEOUT);
+            let _ = self.may_end.lock().recv_timeout(TIMEOUT);
         }
         RequestAction::Execute
     }

@@ -15,12 +15,13 @@ use kafkarium_storage::{
     BrokerStore, CrashKind, Durability, MemoryStore, StorageThreadEvent, StoreOptions,
     corrupt_journal_tail,
 };
+use parking_lot::Mutex;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 fn batch(base_offset: i64, records: i32, body: usize) -> Batch {
@@ -641,7 +642,7 @@ fn a_write_after_synced_ones_soon_survives_a_power_loss_without_a_flush() {
     // The second write has to bypass the journal's thread. It does so only if that thread does not
     // use the journal, so the thread pauses after the first one.
     let journal_pause = Arc::clone(&rig.journal_pause);
-    let paused = journal_pause.lock().expect("not poisoned");
+    let paused = journal_pause.lock();
     create_filled_log(&mut rig, 1);
     rig.persist(true);
 

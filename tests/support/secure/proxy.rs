@@ -13,10 +13,11 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, RequestHeader, Response};
+use parking_lot::Mutex;
 use rustls::ServerConfig;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -140,8 +141,7 @@ async fn serve(stream: TcpStream, shared: &Arc<ProxyState>) -> io::Result<()> {
     let outwards = Arc::clone(shared);
     let responder = tokio::spawn(async move {
         while let Ok(frame) = read_frame(&mut from_broker, None).await {
-            let header =
-                pending.lock().expect("no panic").pop_front().expect("an answer to a question");
+            let header = pending.lock().pop_front().expect("an answer to a question");
             let frame = if is_rewritten(header.api) {
                 rewrite_response(&header, frame, &outwards)
             } else {
@@ -240,7 +240,7 @@ async fn handle_requests(
         let api = ApiKey::from_key(key).expect("an API that we serve");
         let header =
             RequestHeader { api, version, correlation_id: id, client_id: None, client_host: None };
-        in_flight.lock().expect("no panic").push_back(header);
+        in_flight.lock().push_back(header);
         write_frame(to_broker, &frame, None).await?;
     }
 }
@@ -336,7 +336,7 @@ async fn throttle(line: Option<&ProxyState>, direction: usize, bytes: usize) {
         return;
     };
     let until = {
-        let mut busy_until = line.busy_until[direction].lock().expect("no panic");
+        let mut busy_until = line.busy_until[direction].lock();
         *busy_until =
             busy_until.max(Instant::now()) + Duration::from_secs_f64(bytes as f64 / rate as f64);
         *busy_until

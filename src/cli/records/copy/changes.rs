@@ -15,9 +15,10 @@ use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicCopyClusterInfo};
 use kafkarium_client::copying::PartitionCopySpec;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::{Command, Reply, TopicCommand};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -34,11 +35,6 @@ pub(crate) struct CopySourceChanges {
     copied: Mutex<BTreeSet<String>>,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // The state is consistent after every operation, also after a panic.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl CopySourceChanges {
     /// Whether the copy has to restart.
     pub(crate) fn needs_restart(&self) -> bool {
@@ -48,7 +44,7 @@ impl CopySourceChanges {
     /// Stops the running copy, so that it restarts with the new topics or partitions.
     pub(crate) fn request_restart(&self) {
         self.needs_restart.store(true, Ordering::Release);
-        lock(&self.stop_flag).iter().for_each(|ending| ending.store(true, Ordering::Release));
+        self.stop_flag.lock().iter().for_each(|ending| ending.store(true, Ordering::Release));
     }
 
     /// Returns whether a restart was requested, and clears the request.
@@ -58,13 +54,13 @@ impl CopySourceChanges {
 
     /// Whether this command has already written to the target topic.
     pub(crate) fn has_written_to(&self, to: &str) -> bool {
-        lock(&self.copied).contains(to)
+        self.copied.lock().contains(to)
     }
 
     /// Records the target topics of a copy that has started, and the flag that stops it.
     fn on_copy_started(&self, plan: &CrossClusterCopyPlan, shutdown: &Arc<AtomicBool>) {
-        *lock(&self.stop_flag) = Some(Arc::clone(shutdown));
-        lock(&self.copied).extend(plan.topics.iter().map(|topic| topic.to.clone()));
+        *self.stop_flag.lock() = Some(Arc::clone(shutdown));
+        self.copied.lock().extend(plan.topics.iter().map(|topic| topic.to.clone()));
     }
 }
 

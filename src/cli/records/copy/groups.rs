@@ -15,9 +15,9 @@ use kafkarium_admin::groups::offsets;
 use kafkarium_client::copying::PartitionCopySpec;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
+use parking_lot::{Condvar, Mutex};
 use std::collections::BTreeMap;
 use std::mem;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How many groups are queried on one connection.
@@ -112,16 +112,12 @@ pub(crate) struct GroupOffsetSync {
 }
 
 impl GroupOffsetSync {
-    fn lock_state(&self) -> MutexGuard<'_, OffsetTranslationRequestState> {
-        self.slot.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Called by the copy: returns the offsets for the groups that the sync thread has requested.
     pub(crate) fn translate_pending<'a>(
         &self,
         partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopySpec>,
     ) {
-        let mut slot = self.lock_state();
+        let mut slot = self.slot.lock();
         if let OffsetTranslationRequestState::Requested(groups) = &*slot {
             let translated = groups.iter().map(|(name, committed)| {
                 (name.clone(), translate_offsets(committed, &partition_copy))
@@ -133,7 +129,7 @@ impl GroupOffsetSync {
 
     /// The copy has ended.
     pub(crate) fn on_copy_ended(&self) {
-        *self.lock_state() = OffsetTranslationRequestState::Closed;
+        *self.slot.lock() = OffsetTranslationRequestState::Closed;
         self.changed.notify_all();
     }
 
@@ -149,13 +145,12 @@ impl GroupOffsetSync {
             let is_open = |slot: &mut OffsetTranslationRequestState| {
                 !matches!(slot, OffsetTranslationRequestState::Closed)
             };
-            let waited = self.changed.wait_timeout_while(self.lock_state(), POLL_INTERVAL, is_open);
-            if matches!(
-                *waited.unwrap_or_else(PoisonError::into_inner).0,
-                OffsetTranslationRequestState::Closed
-            ) {
+            let mut slot = self.slot.lock();
+            self.changed.wait_while_for(&mut slot, is_open, POLL_INTERVAL);
+            if !is_open(&mut slot) {
                 return;
             }
+            drop(slot);
 
             let Ok(groups) = fetch() else { continue };
             let Some(translated) = self.translate_and_wait(groups) else { return };
@@ -176,15 +171,15 @@ impl GroupOffsetSync {
 
     /// Waits until the copy has translated these offsets; `None` once it has ended.
     fn translate_and_wait(&self, groups: OffsetsByGroup) -> Option<OffsetsByGroup> {
-        let mut slot = self.lock_state();
+        let mut slot = self.slot.lock();
         if matches!(*slot, OffsetTranslationRequestState::Closed) {
             return None;
         }
         *slot = OffsetTranslationRequestState::Requested(groups);
-        let waited = self
-            .changed
-            .wait_while(slot, |slot| matches!(slot, OffsetTranslationRequestState::Requested(_)));
-        match mem::take(&mut *waited.unwrap_or_else(PoisonError::into_inner)) {
+        self.changed.wait_while(&mut slot, |slot| {
+            matches!(slot, OffsetTranslationRequestState::Requested(_))
+        });
+        match mem::take(&mut *slot) {
             OffsetTranslationRequestState::Translated(translated) => Some(translated),
             OffsetTranslationRequestState::Empty
             | OffsetTranslationRequestState::Requested(_)

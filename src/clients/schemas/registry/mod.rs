@@ -26,8 +26,9 @@ pub use state::{
 use crate::CompatibilityLevel;
 use error::registry_error;
 use kafkarium_net::config::ConnectionConfig;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use topic_client::{SchemaTopicWrite, SchemasTopicThread};
 
@@ -58,18 +59,13 @@ struct SharedSchemaRegistryState {
 }
 
 impl SharedSchemaRegistryState {
-    fn lock(&self) -> MutexGuard<'_, ReplayedRegistry> {
-        // Consistent after every record, even after a panic.
-        self.replayed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Waits for a condition.
     fn wait_until(
         &self,
         condition: impl Fn(&ReplayedRegistry) -> bool,
     ) -> Result<MutexGuard<'_, ReplayedRegistry>, RegistryError> {
         let until = Instant::now() + STORE_TIMEOUT;
-        let mut replayed = self.lock();
+        let mut replayed = self.replayed.lock();
         while !condition(&replayed) {
             let left = until.saturating_duration_since(Instant::now());
             if left.is_zero() {
@@ -81,8 +77,7 @@ impl SharedSchemaRegistryState {
                 ));
             }
 
-            replayed =
-                self.changed.wait_timeout(replayed, left).unwrap_or_else(PoisonError::into_inner).0;
+            self.changed.wait_for(&mut replayed, left);
         }
         Ok(replayed)
     }
@@ -144,7 +139,7 @@ impl SchemaRegistry {
         &self,
         decide: impl FnOnce(&RegistryState) -> Result<PlannedRegistryWrite<T>, RegistryError>,
     ) -> Result<T, RegistryError> {
-        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.write_lock.lock();
         self.write(self.query(decide)?)
     }
 
@@ -167,7 +162,7 @@ impl SchemaRegistry {
         }
 
         self.update(|state| {
-            let is_current = self.shared.lock().next_offset == offset;
+            let is_current = self.shared.replayed.lock().next_offset == offset;
             if is_current { Ok(plan) } else { state.plan_register(subject, request) }
         })
     }

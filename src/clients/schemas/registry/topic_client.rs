@@ -76,7 +76,7 @@ impl SchemasTopicThread {
                         runtime.block_on(run_topic_client(&config, &shared, receiver));
                         return;
                     }
-                    Err(reason) => shared.lock().error = Some(reason),
+                    Err(reason) => shared.replayed.lock().error = Some(reason),
                 }
                 std::thread::park_timeout(RETRY_BACKOFF);
             }
@@ -300,7 +300,7 @@ fn apply_records(reader: &mut TcpClientDriver<Consumer>, shared: &SharedSchemaRe
     let error = reader.client.take_errors().into_iter().next().map(|error| error.message);
     let error = error.or_else(|| reader.last_connection_failure().map(str::to_owned));
 
-    let mut replayed = shared.lock();
+    let mut replayed = shared.replayed.lock();
     for record in records {
         let record = record.record;
         replayed.next_offset = record.offset + 1;

@@ -10,11 +10,12 @@ use super::certificate::CertPurpose;
 use super::verifier::CaClientCertVerifier;
 use kafkarium_net::client_config::ClientProperties;
 use kafkarium_net::tls::crypto_provider;
+use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{RootCertStore, ServerConfig};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Whether clients show a certificate, too (`ssl.client.auth`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -137,13 +138,9 @@ impl CertResolver {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, (CertExpiryStatus, Arc<ServerConfig>)> {
-        self.cert_state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The settings of new connections.
     pub fn server_config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.lock().1)
+        Arc::clone(&self.cert_state.lock().1)
     }
 
     /// Replaces its certificate and key by new ones.
@@ -156,7 +153,7 @@ impl CertResolver {
                 self.authority.issue_expired(&self.name, &self.hosts, CertPurpose::Broker)
             }
         };
-        *self.lock() = (
+        *self.cert_state.lock() = (
             cert_state,
             build_server_config(&self.authority, &certified, self.client_auth, &self.stores),
         );

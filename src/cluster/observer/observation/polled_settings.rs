@@ -16,6 +16,7 @@ const UNKNOWN_NAMES_MAX: usize = 1_000;
 
 /// Interns the name of a setting that is not in our table, for the lifetime of the process.
 fn intern_name(name: &str) -> Option<&'static str> {
+    // Not `parking_lot`, which would add its queues of waiting threads to the page.
     static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(known) = names.get(name) {

@@ -21,8 +21,9 @@ use kafkarium_view::{
     PredictedCommandEffect, SimProgress, SubmittedCommandId, TailId, TailUpdate, TopicSummary,
     TopicTailRequest, ViewChangeLevel, ViewRequest,
 };
+use parking_lot::MutexGuard;
 use sim_thread::{EndSignal, JobKind, SharedSim};
-use std::sync::{Arc, MutexGuard, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 /// The reply to commands after the run has panicked.

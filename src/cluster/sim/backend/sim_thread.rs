@@ -10,11 +10,12 @@ use crate::interactive::InteractiveSim;
 use kafkarium_base::panics::catch_expected;
 use kafkarium_base::time::Instant as SimInstant;
 use kafkarium_view::SimProgress;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::any::Any;
 use std::cell::OnceCell;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// The longest real time between two rounds while time passes.
@@ -133,7 +134,7 @@ impl SharedSim {
 
     /// Ends a long command after its present slice.
     pub(super) fn end_command(&self) {
-        if let Some(EndSignal(is_set)) = self.lock_schedule().end_signal() {
+        if let Some(EndSignal(is_set)) = self.schedule.lock().end_signal() {
             is_set.store(true, Ordering::Relaxed);
         }
     }
@@ -141,7 +142,7 @@ impl SharedSim {
     /// Ends the thread after its present work, and discards the jobs that have not begun.
     pub(super) fn stop(&self) {
         self.end_command();
-        let mut schedule = self.lock_schedule();
+        let mut schedule = self.schedule.lock();
         schedule.is_stopped = true;
         schedule.jobs.clear();
         self.job_added.notify_all();
@@ -158,14 +159,10 @@ impl SharedSim {
         self.panic_message.get()
     }
 
-    /// Waits for the simulation, however long the present work takes.
+    /// Waits for the simulation, however long the present work takes. A run that panicked can still
+    /// be viewed.
     pub(super) fn lock_sim(&self) -> MutexGuard<'_, InteractiveSim> {
-        // A run that panicked can still be viewed: its user wants to see it.
-        self.sim.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock_schedule(&self) -> MutexGuard<'_, Schedule> {
-        self.schedule.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sim.lock()
     }
 
     /// Calls `act` with the simulation; `None` if it panics, or the run has panicked before.
@@ -201,7 +198,7 @@ impl SharedSim {
         end_signal: Option<EndSignal>,
         run: impl FnOnce(&SharedSim) + Send + 'static,
     ) {
-        let mut schedule = self.lock_schedule();
+        let mut schedule = self.schedule.lock();
         if schedule.is_stopped {
             return;
         }
@@ -221,7 +218,7 @@ impl SharedSim {
     /// The progress of work that has taken longer than [`SHORT_WORK`].
     pub(super) fn try_hold_for_console(&self) -> Result<(), SimProgress> {
         let asked_at = Instant::now();
-        let mut schedule = self.lock_schedule();
+        let mut schedule = self.schedule.lock();
         self.is_console_waiting.store(true, Ordering::Relaxed);
 
         while schedule.work.is_some() || schedule.console_jobs > 0 {
@@ -239,8 +236,7 @@ impl SharedSim {
                     can_be_ended: schedule.end_signal().is_some(),
                 });
             };
-            let woken = self.turn_ended.wait_timeout(schedule, left);
-            schedule = woken.unwrap_or_else(PoisonError::into_inner).0;
+            self.turn_ended.wait_for(&mut schedule, left);
         }
 
         self.is_console_waiting.store(false, Ordering::Relaxed);
@@ -250,19 +246,18 @@ impl SharedSim {
 
     /// Ends the console's turn.
     pub(super) fn release_from_console(&self) {
-        self.lock_schedule().is_held_by_console = false;
+        self.schedule.lock().is_held_by_console = false;
         self.turn_ended.notify_all();
     }
 
     /// Waits for the simulation, and for the console's jobs before that. In the console's turn
     /// there is nothing to wait for.
     pub(super) fn lock_sim_for_console(&self) -> MutexGuard<'_, InteractiveSim> {
-        let mut schedule = self.lock_schedule();
+        let mut schedule = self.schedule.lock();
         self.is_console_waiting.store(true, Ordering::Relaxed);
-        schedule = self
-            .turn_ended
-            .wait_while(schedule, |schedule| schedule.work.is_some() || schedule.console_jobs > 0)
-            .unwrap_or_else(PoisonError::into_inner);
+        self.turn_ended.wait_while(&mut schedule, |schedule| {
+            schedule.work.is_some() || schedule.console_jobs > 0
+        });
 
         let sim = self.lock_sim();
         self.is_console_waiting.store(false, Ordering::Relaxed);
@@ -296,7 +291,7 @@ impl SharedSim {
                 self.try_with_sim(|sim| self.run_round(sim, real)).unwrap_or(PAUSED_SLEEP)
             };
 
-            let mut schedule = self.lock_schedule();
+            let mut schedule = self.schedule.lock();
             schedule.work = None;
             if kind.is_some_and(|kind| kind != JobKind::ApiCommand) {
                 schedule.console_jobs -= 1;
@@ -308,20 +303,15 @@ impl SharedSim {
     /// Sleeps unless there is a job, and lets the console take its turn. `None` after a stop.
     fn await_turn(&self, sleep: Duration) -> Option<MutexGuard<'_, Schedule>> {
         let is_idle = |schedule: &mut Schedule| schedule.jobs.is_empty() && !schedule.is_stopped;
-        let (schedule, _) = self
-            .job_added
-            .wait_timeout_while(self.lock_schedule(), sleep, is_idle)
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut schedule = self.schedule.lock();
+        self.job_added.wait_while_for(&mut schedule, is_idle, sleep);
 
         let is_turn_of_console = |schedule: &mut Schedule| {
             let is_next =
                 self.is_console_waiting.load(Ordering::Relaxed) && schedule.console_jobs == 0;
             (schedule.is_held_by_console || is_next) && !schedule.is_stopped
         };
-        let schedule = self
-            .turn_ended
-            .wait_while(schedule, is_turn_of_console)
-            .unwrap_or_else(PoisonError::into_inner);
+        self.turn_ended.wait_while(&mut schedule, is_turn_of_console);
         (!schedule.is_stopped).then_some(schedule)
     }
 

@@ -28,9 +28,10 @@ use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_view::cluster_api::{
     ClusterApi, ClusterReportScope, PartitionReport, ReportItemSelection,
 };
+use parking_lot::MutexGuard;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 use supervisor::Instance;
 use tokio::runtime::Runtime;

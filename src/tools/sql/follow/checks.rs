@@ -2,10 +2,11 @@
 
 use super::super::QueryError;
 use super::super::statement::{QueryPlanStep, query_plan, tokenize, unquote};
+use parking_lot::Mutex;
 use rusqlite::Connection;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// What to do instead.
 const STATEFUL_HINT: &str = "that needs state over time, and --follow goes record by record: \
@@ -42,7 +43,7 @@ pub(crate) fn referenced_tables(
     let found = Arc::new(Mutex::new(ReferencedTables::default()));
     let collected = Arc::clone(&found);
     db.authorizer(Some(move |context: AuthContext<'_>| {
-        let mut collected = super::super::lock_unpoisoned(&collected);
+        let mut collected = collected.lock();
         match context.action {
             AuthAction::Read { table_name, .. } => {
                 collected.read.insert(table_name.to_owned());
@@ -61,7 +62,7 @@ pub(crate) fn referenced_tables(
     db.authorizer(None::<fn(AuthContext<'_>) -> Authorization>)?;
     prepared?;
 
-    let mut tables = std::mem::take(&mut *super::super::lock_unpoisoned(&found));
+    let mut tables = std::mem::take(&mut *found.lock());
     tables.read.extend(scanned_tables(db, sql)?);
     tables.read.retain(|name| !name.starts_with("sqlite_"));
     Ok(tables)

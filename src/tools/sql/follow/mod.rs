@@ -12,7 +12,7 @@ mod processor;
 
 use super::context::{SqlInsertDestination, TopicRecordsOverride};
 use super::statement::quote_identifier;
-use super::{QueryError, SqlSession, lock_unpoisoned};
+use super::{QueryError, SqlSession};
 use kafkarium_admin::topic_copy;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::consumer::OffsetResetStrategy;
@@ -62,7 +62,7 @@ impl SqlSession {
         let mut plan = self.plan_continuous(sql)?;
         self.catalog.check_calculations(sql)?;
         self.shared.begin_statement(sql);
-        lock_unpoisoned(&self.shared.state).source_topics = vec![plan.stream.clone()];
+        self.shared.state.lock().source_topics = vec![plan.stream.clone()];
         let changed = self.catalog.compare_keys_as_text(sql);
         let mut statement = self.db.prepare(changed.as_deref().unwrap_or(sql))?;
         let transactional_id = format!("{group}-{}", new_member_id());
@@ -156,13 +156,13 @@ impl SqlSession {
     ) -> Result<Vec<ProducerRecord>, String> {
         self.shared.reset_query_start();
         {
-            let mut state = lock_unpoisoned(&self.shared.state);
+            let mut state = self.shared.state.lock();
             state.overrides.insert(stream.to_owned(), records);
             state.insert_target = SqlInsertDestination::Collected(Vec::new());
         }
 
         statement.raw_execute().map_err(|error| super::sqlite_error_message(&error))?;
-        match std::mem::take(&mut lock_unpoisoned(&self.shared.state).insert_target) {
+        match std::mem::take(&mut self.shared.state.lock().insert_target) {
             SqlInsertDestination::Collected(records) => Ok(records),
             _ => Ok(Vec::new()),
         }
