@@ -1,7 +1,9 @@
 //! JSON of records as users write it: fields in their order, repeated names too, and each value
 //! with its own spelling.
 //!
-//! `serde_json` parses the text. Not here: JSON as a value (`schemas/json.rs`).
+//! `serde_json` parses the text.
+//!
+//! Not here: JSON as a value (`schemas/json.rs`).
 
 use bytes::Bytes;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};

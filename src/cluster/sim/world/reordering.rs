@@ -1,8 +1,9 @@
 //! Counts reordered messages between brokers, and requests that arrive twice because of it, to
 //! prove that this occurs.
 //!
-//! Invariant: it uses no random numbers and plans nothing. Not here: which messages are reordered
-//! (`faults/links.rs`).
+//! Invariant: it uses no random numbers and plans nothing.
+//!
+//! Not here: which messages are reordered (`faults/links.rs`).
 
 use super::World;
 use kafkarium_base::time::Instant;

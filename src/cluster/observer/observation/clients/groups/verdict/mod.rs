@@ -10,20 +10,21 @@
 //! 1. When a reader commits, at least 3.5 s after its last *mark*, the lag and the end of each of
 //!    its partitions are noted. A partition keeps three marks, also if its owner changes. Between
 //!    two marks the reader's lag *rises* or *falls* if it changes by more than 3 % of what was
-//!    written. 2. The lag *grows* after two rises in a row. That ends with a fall, or when the
-//!    newest mark is no higher than the oldest. It also ends, until a new mark, whenever the
-//!    group's lag is below 20 or the reader's oldest record is younger than 6 s. 3. A reader is
-//!    *stuck* if records wait, and it commits nowhere for its timeout: 2.25 commit intervals and at
-//!    least 8 s, 90 s while the interval is unknown, and 8 s once the group has lost its members.
-//!    With writes since its last commit and in the last 30 s, its lag also grows, which outlasts
-//!    its next commit. Without members, only the growth counts. 4. One partition is stuck after
-//!    three timeouts, while its owner commits elsewhere. Clients work off a backlog one partition
-//!    after the other, so that wait restarts when the owner takes old records and its lag falls or
-//!    grows. 5. A first commit, or a move back by more than ten offsets, clears the marks and the
-//!    wait. After a second move back within 120 s the group *starts over*, for twice the time
-//!    between the two. 6. The lag also grows in a partition in which the group has waited at one
-//!    open transaction for 10 s, while records arrive. A reader that has been seen to commit gets
-//!    its whole timeout.
+//!    written.
+//! 2. The lag *grows* after two rises in a row. That ends with a fall, or when the newest mark is
+//!    no higher than the oldest. It also ends, until a new mark, whenever the group's lag is below
+//!    20 or the reader's oldest record is younger than 6 s.
+//! 3. A reader is *stuck* if records wait, and it commits nowhere for its timeout: 2.25 commit
+//!    intervals and at least 8 s, 90 s while the interval is unknown, and 8 s once the group has
+//!    lost its members. With writes since its last commit and in the last 30 s, its lag also grows,
+//!    which outlasts its next commit. Without members, only the growth counts.
+//! 4. One partition is stuck after three timeouts, while its owner commits elsewhere. Clients work
+//!    off a backlog one partition after the other, so that wait restarts when the owner takes old
+//!    records and its lag falls or grows.
+//! 5. A first commit, or a move back by more than ten offsets, clears the marks and the wait. After
+//!    a second move back within 120 s the group *starts over*, for twice the time between the two.
+//! 6. The lag also grows in a partition in which the group has waited at one open transaction for
+//!    10 s, while records arrive. A reader that has been seen to commit gets its whole timeout.
 //!
 //! The verdict on a consumer that takes about 90 % of what is written comes and goes.
 //!
