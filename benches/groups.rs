@@ -45,7 +45,7 @@ const PARTITIONS_PER_MEMBER: usize = PARTITIONS / MEMBERS;
 const RUNS: usize = 5;
 const FIRST_PORT: u16 = 31_840;
 const TOPIC: &str = "orders";
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 const HEARTBEAT: Duration = Duration::from_millis(200);
 
 type Partitions = BTreeSet<i32>;

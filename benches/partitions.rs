@@ -47,7 +47,7 @@ const SAMPLES: usize = 2_000;
 const IDLE_TIME: Duration = Duration::from_secs(10);
 /// Pause before a record without an acknowledgement is sent again.
 const RETRY_BACKOFF: Duration = Duration::from_millis(5);
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 fn main() {
     let sizes: Vec<usize> = std::env::args().filter_map(|argument| argument.parse().ok()).collect();

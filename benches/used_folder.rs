@@ -26,7 +26,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 const FIRST_PORT: u16 = 31_880;
-const TIMEOUT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_mins(5);
 /// The demo's two consumers each commit their seven partitions once a second.
 const COMMITS: i64 = 200_000;
 const COMMITTERS: i64 = 8;

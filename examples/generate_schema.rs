@@ -66,7 +66,7 @@ fn render_mod_rs(release: &str, role: &str, parts: &[SchemaFile]) -> String {
     let begins = parts.iter().map(|part| part.first_key.to_string());
     let begins: Vec<String> =
         [String::new()].into_iter().chain(begins.skip(1)).chain([String::new()]).collect();
-    let keys = begins.windows(2).map(|ends| format!("{}..{}", ends[0], ends[1]));
+    let keys = begins.array_windows().map(|[begin, end]| format!("{begin}..{end}"));
     let arms: String = parts
         .iter()
         .zip(keys)

@@ -43,7 +43,7 @@ const TERMINAL: Rect = Rect { x: 0, y: 0, width: 160, height: 45 };
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long requests are counted while only the cluster changes.
 const IDLE_TIME: Duration = Duration::from_secs(30);
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 const FRAMES: usize = 200;
 
 fn main() {

@@ -26,7 +26,7 @@ const WORKERS: usize = 4;
 const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(5);
 const RECORDS_PER_ROUND: usize = 20;
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The addresses of a running cluster.
 struct Endpoints {

@@ -379,6 +379,7 @@ mod tests {
     use super::*;
     use kafkarium_protocol::ids::PartitionId;
     use kafkarium_protocol::records::BatchBuilder;
+    use std::assert_matches;
 
     const LOG: LogId = LogId(4);
 
@@ -452,8 +453,9 @@ mod tests {
             cx.persist_seq()
         });
         assert_eq!(harness.store.meta_keys("log/4/"), ["log/4/a", "log/4/b"]);
-        assert!(
-            matches!(harness.take_effects()[0], Effect::Persist { seq: emitted, sync: false } if emitted == seq)
+        assert_matches!(
+            harness.take_effects()[0],
+            Effect::Persist { seq: emitted, sync: false } if emitted == seq
         );
         harness.step(|cx| cx.write(StorageOp::DeleteLog { log: LOG }));
         assert_eq!(harness.store.meta_keys("log/"), ["log/40/a"]);

@@ -719,6 +719,7 @@ pub(crate) fn close_excess_segment_file(full: &VecDeque<SealedJournalSegment>) {
 mod tests {
     use super::*;
     use kafkarium_protocol::records::BatchBuilder;
+    use std::assert_matches;
     use std::path::Path;
 
     fn new_journal(directory: &Path) -> WriteAheadJournal {
@@ -782,7 +783,7 @@ mod tests {
                 assert_eq!(shared.synced_op.load(Ordering::Acquire), journal.last_op);
 
                 let task = next_task(&mut journal);
-                assert!(matches!(task, Some(FlushThreadTask::Flush(_))), "{task:?}");
+                assert_matches!(task, Some(FlushThreadTask::Flush(_)));
             }
         }
     }
@@ -800,7 +801,7 @@ mod tests {
         let task = task_after(&mut journal, 2, &shared);
         let Some(FlushThreadTask::Sync(syncs)) = task else { panic!("{task:?}") };
         complete(&mut journal, &syncs, &shared);
-        assert!(matches!(task_after(&mut journal, 2, &shared), Some(FlushThreadTask::Flush(_))));
+        assert_matches!(task_after(&mut journal, 2, &shared), Some(FlushThreadTask::Flush(_)));
     }
 
     #[test]
@@ -823,7 +824,7 @@ mod tests {
         }
 
         assert!(task_after(&mut journal, 2, &shared).is_none());
-        assert!(matches!(task_after(&mut journal, 30, &shared), Some(FlushThreadTask::Flush(_))));
+        assert_matches!(task_after(&mut journal, 30, &shared), Some(FlushThreadTask::Flush(_)));
     }
 
     #[test]
@@ -835,11 +836,11 @@ mod tests {
 
         append(&mut journal, 100, &options, &shared);
         shared.start_offsets.record_large_deletion(1);
-        assert!(matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Flush(_))));
+        assert_matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Flush(_)));
 
         shared.start_offsets.take_for_flush(1);
         append(&mut journal, 100, &options, &shared);
-        assert!(matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Sync(_))));
+        assert_matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Sync(_)));
     }
 
     #[test]
@@ -848,7 +849,7 @@ mod tests {
         let mut journal = new_journal(directory.path());
         let shared = DiskStoreShared::default();
         append(&mut journal, 1_100_000, &StoreOptions::default(), &shared);
-        assert!(matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Flush(_))));
+        assert_matches!(task_after(&mut journal, 1, &shared), Some(FlushThreadTask::Flush(_)));
     }
 
     #[test]

@@ -658,6 +658,7 @@ mod tests {
     use kafkarium_protocol::ids::{PartitionId, TopicId};
     use kafkarium_protocol::records::BatchBuilder;
     use parking_lot::Mutex;
+    use std::assert_matches;
     use std::sync::mpsc::channel;
 
     fn open(directory: &Path) -> (DiskStore, std::sync::mpsc::Receiver<StorageThreadEvent>) {
@@ -666,7 +667,7 @@ mod tests {
             hot_bytes: 0,
             flush_bytes: 1,
             backlog_bytes: u64::MAX,
-            flush_interval: Duration::from_secs(3_600),
+            flush_interval: Duration::from_hours(1),
             ..StoreOptions::default()
         };
         let sender = Mutex::new(sender);
@@ -717,8 +718,8 @@ mod tests {
         };
         assert_eq!(read(Duration::ZERO), (2, 1, Duration::ZERO));
 
-        let hour = Duration::from_secs(3_600);
-        assert!(matches!(read(hour), (2, 6, time_left) if time_left < hour));
+        let hour = Duration::from_hours(1);
+        assert_matches!(read(hour), (2, 6, time_left) if time_left < hour);
     }
 
     #[test]

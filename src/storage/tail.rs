@@ -252,9 +252,8 @@ impl InMemoryLogTail {
 
     /// Forgets batches that are in the database now.
     fn drop_flushed(&mut self, flushed: WriteSeq) {
-        while let Some(first) = self.evicted.front().filter(|first| first.until <= flushed) {
+        while let Some(first) = self.evicted.pop_front_if(|first| first.until <= flushed) {
             self.cold_end = first.next_offset;
-            self.evicted.pop_front();
         }
     }
 

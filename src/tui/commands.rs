@@ -227,6 +227,7 @@ pub(crate) fn is_valid_lesson_name(name: &str) -> bool {
 mod tests {
     use super::*;
     use kafkarium_command::command_docs;
+    use std::assert_matches;
 
     /// The palette shows these examples, so each must be valid.
     #[test]
@@ -235,7 +236,7 @@ mod tests {
             .into_iter()
             .filter(|doc| Command::is_console_verb(&doc.name))
         {
-            assert!(matches!(parse_console_command(&doc.example), Some(Ok(_))), "{}", doc.example);
+            assert_matches!(parse_console_command(&doc.example), Some(Ok(_)), "{}", doc.example);
         }
     }
 
@@ -247,7 +248,7 @@ mod tests {
             (parse_console_command("q"), parse_console_command("exit")),
             (Some(Ok(ConsoleOnlyCommand::Quit)), Some(Ok(ConsoleOnlyCommand::Quit)))
         );
-        assert!(matches!(parse_console_command("theme pink"), Some(Err(_))));
+        assert_matches!(parse_console_command("theme pink"), Some(Err(_)));
     }
 
     #[test]

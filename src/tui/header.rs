@@ -369,7 +369,7 @@ fn format_port_range(servers: &str) -> Option<String> {
         ports.push(port.parse().ok()?);
     }
 
-    let in_a_row = ports.windows(2).all(|pair| pair[0].checked_add(1) == Some(pair[1]));
+    let in_a_row = ports.array_windows().all(|[port, next]| port.checked_add(1) == Some(*next));
     let first = ports.first()?;
     let last = ports.last()?;
     (in_a_row && ports.len() > 1).then(|| format!("{}:{first}–{last}", host.unwrap_or_default()))

@@ -16,7 +16,7 @@ pub type LessonReplayFn = fn(&str, &str) -> Result<String, String>;
 
 /// A lesson that takes longer, in cluster time, is not played for its output, because a pipe and
 /// the page wait for that.
-const REPLAY_MAX: Duration = Duration::from_secs(300);
+const REPLAY_MAX: Duration = Duration::from_mins(5);
 
 /// The latest commands as a lesson, without their output.
 #[derive(Debug, Clone)]

@@ -13,6 +13,7 @@ use kafkarium_view::{
     PartitionName, PartitionRowOrder, ReplicaSyncStatus, TimelineEventKind, TopicConfigSourceView,
     ViewRequest,
 };
+use std::assert_matches;
 
 /// The facts that both can know, a line each.
 fn summarize(view: &ClusterView) -> Vec<String> {
@@ -180,11 +181,7 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
     let broken = wait_until_equal(&mut live, &mut attached);
     assert_ne!(healthy, broken);
     let view = attached.view(&view_request());
-    assert!(
-        matches!(view.brokers[1].state, BrokerState::Silent { .. }),
-        "{:?}",
-        view.brokers[1].state
-    );
+    assert_matches!(view.brokers[1].state, BrokerState::Silent { .. });
     let kinds: Vec<TimelineEventKind> =
         view.timeline.events.iter().map(|event| event.kind).collect();
     assert!(

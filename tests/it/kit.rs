@@ -9,6 +9,7 @@ use kafkarium::kit::{Error, Ledger, LostOffsetRange, NewRecord, RecordPosition};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::producer::{FutureProducer, FutureRecord};
+use std::assert_matches;
 use std::net::TcpStream;
 use std::time::Duration;
 
@@ -115,10 +116,10 @@ fn records_are_read_as_they_were_written() -> Result<(), Error> {
     assert_eq!(all[0].header_bytes, [("attempts".to_owned(), Some(vec![255]))]);
     assert_eq!(all[2].headers, [("source".to_owned(), "web".to_owned())]);
     assert_eq!(kafka.consume("orders", "value.total > 100")?, all[2..]);
-    assert!(matches!(
+    assert_matches!(
         kafka.produce("orders", ["a compacted topic needs a key"]),
         Err(Error::Refused { .. })
-    ));
+    );
     Ok(())
 }
 
@@ -195,12 +196,13 @@ fn a_fault_lasts_until_it_is_dropped() -> Result<(), Error> {
 fn errors_carry_the_reason_of_the_cluster() -> Result<(), Error> {
     let kafka = kit_builder().start()?;
     let refused = kafka.run("kill 9").expect_err("there are three");
-    assert!(matches!(refused, Error::Refused { .. }));
+    assert_matches!(refused, Error::Refused { .. });
     assert_eq!(refused.to_string(), "`kill 9`: there is no broker 9");
-    assert!(matches!(kafka.run("kil 2"), Err(Error::Refused { .. })));
+    assert_matches!(kafka.run("kil 2"), Err(Error::Refused { .. }));
     let late = kafka.wait("alive = 4", Duration::from_millis(100)).expect_err("there are three");
-    assert!(
-        matches!(&late, Error::TimedOut { reason, .. } if reason.contains("alive is 3")),
+    assert_matches!(
+        &late,
+        Error::TimedOut { reason, .. } if reason.contains("alive is 3"),
         "{late}"
     );
     assert_eq!(kafka.ledger("odrers").expect_err("a typo").to_string(), "there is no topic odrers");

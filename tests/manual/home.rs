@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// How long a command, a start or an end may take on a busy machine.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Polls until `check` returns a value; `None` after [`TIMEOUT`].
 pub(crate) fn wait_for<T>(mut check: impl FnMut() -> Option<T>) -> Option<T> {

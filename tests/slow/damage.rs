@@ -132,7 +132,7 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
     let options = StoreOptions {
         flush_bytes: 300_000,
         backlog_bytes: 300_000,
-        flush_interval: Duration::from_secs(600),
+        flush_interval: Duration::from_mins(10),
         ..StoreOptions::default()
     };
     let mut store = BrokerStore::open(folder.path(), options, noop_listener()).expect("opened");

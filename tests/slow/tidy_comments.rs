@@ -104,8 +104,8 @@ fn is_missing(name: &str, files: &[SourceFile]) -> bool {
         _ if !segments.iter().all(|segment| is_rust_identifier(segment)) => false,
         [word] => !files.iter().any(|file| file.words.contains(word)),
         _ => segments
-            .windows(2)
-            .any(|pair| !files.iter().any(|file| file.has_member(pair[0], pair[1]))),
+            .array_windows()
+            .any(|[parent, child]| !files.iter().any(|file| file.has_member(parent, child))),
     }
 }
 

@@ -16,6 +16,7 @@ use kafkarium_protocol::schema::{self, Field, FieldType, Schema};
 use kafkarium_protocol::{field_tree, records};
 use proptest::prelude::*;
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::assert_matches;
 use std::cell::Cell;
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -418,10 +419,7 @@ fn a_claim_of_two_thousand_million_topics_is_refused() {
     let mut frame = frame_header(ApiKey::Metadata, 0, true);
     frame.put_i32(i32::MAX);
     let (result, peak) = peak_bytes(|| codec::decode_request(frame.freeze()));
-    assert!(
-        matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. })),
-        "{result:?}"
-    );
+    assert_matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. }));
     assert!(peak < 4096, "{peak} bytes held");
 }
 
@@ -433,10 +431,7 @@ fn a_request_of_nothing_but_elements_is_refused() {
     frame.put_i32(count);
     frame.put_bytes(0, usize::try_from(count).expect("fits") * 2);
     let (result, peak) = peak_bytes(|| codec::decode_request(frame.freeze()));
-    assert!(
-        matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. })),
-        "{result:?}"
-    );
+    assert_matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. }));
     assert!(peak < 4096, "{peak} bytes held");
 }
 

@@ -11,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// How long a process may run on a busy machine. A whole `kafkarium check` takes minutes.
-pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_secs(600);
+pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// A [`Child`] that is killed when it is dropped.
 pub(crate) struct ChildProcess(Child);

@@ -143,7 +143,7 @@ mod tests {
     use std::io::Read;
     use std::os::unix::net::UnixStream;
 
-    const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+    const TEST_TIMEOUT: Duration = Duration::from_mins(1);
 
     /// The end that is written, and the end that is read.
     fn socket_pair() -> (UnixStream, UnixStream) {

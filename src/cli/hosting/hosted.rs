@@ -26,7 +26,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 /// How long the cluster may make no progress towards being ready.
-pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const READY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// What stands before [`LiveClusterWithServers::export_line`].
 pub(crate) const EXPORT_HINT: &str = "Port 9092 is taken. To send commands to this cluster, run:";

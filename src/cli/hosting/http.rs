@@ -321,6 +321,7 @@ impl HttpListener {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn an_address_is_a_host_a_port_or_both() {
@@ -361,10 +362,10 @@ mod tests {
     fn other_machines_need_a_token_that_is_shown_nowhere() {
         let everywhere = SocketAddr::from(([0, 0, 0, 0], 9308));
         let token = Secret::from("hunter2");
-        assert!(matches!(
+        assert_matches!(
             require_token_unless_loopback(everywhere, None),
             Err(CliError { status: ExitStatus::Usage, .. })
-        ));
+        );
         assert_eq!(require_token_unless_loopback(everywhere, Some(&token)), Ok(()));
         assert_eq!(require_token_unless_loopback(([127, 0, 0, 1], 9308).into(), None), Ok(()));
         let args = HttpArgs {

@@ -45,7 +45,7 @@ use tokio::runtime::Runtime;
 /// How many times in a row the resend is restarted.
 const ATTEMPTS_MAX: u32 = 10;
 /// Kafka's default for `offsets.retention.minutes`.
-const DEFAULT_OFFSETS_RETENTION: Duration = Duration::from_secs(7 * 24 * 3_600);
+const DEFAULT_OFFSETS_RETENTION: Duration = Duration::from_hours(7 * 24);
 
 /// The text below the options in `--help`.
 const LONG_HELP: &str = "\

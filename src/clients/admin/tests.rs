@@ -27,6 +27,7 @@ use kafkarium_client::{Client, ClientRequestError, ClientRequestResult};
 use kafkarium_command::parse_line;
 use kafkarium_protocol::consumer_protocol::encode_assignment;
 use serde_json::{Value, json};
+use std::assert_matches;
 use std::cell::Cell;
 use std::collections::VecDeque;
 
@@ -663,5 +664,5 @@ fn a_topic_lock_is_taken_from_a_holder_that_died_during_a_rebalance() {
 fn a_topic_lock_is_refused_if_its_holder_joins_two_generations() {
     let (held_in, status, requests) = request_topic_lock(&[false, false]);
     assert_eq!((held_in, status), (None, TopicLockStatus::HeldByOthers));
-    assert!(matches!(requests.last(), Some(Request::LeaveGroup(_))), "{requests:?}");
+    assert_matches!(requests.last(), Some(Request::LeaveGroup(_)), "{requests:?}");
 }

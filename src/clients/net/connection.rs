@@ -47,7 +47,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 const NEXT_ADDRESS_DELAY: Duration = Duration::from_secs(1);
 /// The silence after which TCP checks that a broker's host is still there. Nothing else ends a
 /// connection that waits for ZooKeeper.
-const KEEPALIVE_TIME: Duration = Duration::from_secs(60);
+const KEEPALIVE_TIME: Duration = Duration::from_mins(1);
 /// The largest response that is read, in bytes.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The slowest line for which a request gets extra time, in bytes per millisecond: a broker answers

@@ -49,7 +49,7 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a command waits for a cluster that has answered before it reports for what.
 const WAIT_NOTICE_DELAY: Duration = Duration::from_secs(2);
 /// How long one command may wait for a quota: `default.api.timeout.ms` of Kafka's admin client.
-const QUOTA_TIMEOUT: Duration = Duration::from_secs(60);
+const QUOTA_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long the first request is repeated.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The timeout of a response that the command can do without.

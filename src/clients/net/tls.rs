@@ -452,7 +452,7 @@ mod tests {
     use tokio_rustls::TlsAcceptor;
 
     const HOST: &str = "broker.example";
-    const TEST_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
+    const TEST_TIMEOUT: std::time::Duration = std::time::Duration::from_mins(1);
 
     /// A file that `tests/stores/generate` has written.
     fn fixture<T: PemObject>(name: &str, extension: &str) -> T {

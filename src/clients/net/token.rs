@@ -28,7 +28,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout of an endpoint (`sasl.login.read.timeout.ms` has no default; librdkafka waits 10 s).
 const ENDPOINT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a token without an expiry is used.
-const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
+const DEFAULT_LIFETIME: Duration = Duration::from_mins(1);
 
 /// The endpoint of an identity provider, which issues tokens for a client (`client_credentials` of
 /// OAuth 2).

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The default lifetime of Google's access tokens.
-const GOOGLE_TOKEN_LIFETIME: Duration = Duration::from_secs(3_600);
+const GOOGLE_TOKEN_LIFETIME: Duration = Duration::from_hours(1);
 
 /// A token, with what the output contains about it.
 #[derive(Debug, Clone)]
@@ -131,7 +131,7 @@ mod tests {
     fn is_approximately(lifetime: Option<Duration>, seconds: u64) -> bool {
         lifetime.is_some_and(|lifetime| {
             lifetime <= Duration::from_secs(seconds)
-                && lifetime + Duration::from_secs(60) > Duration::from_secs(seconds)
+                && lifetime + Duration::from_mins(1) > Duration::from_secs(seconds)
         })
     }
 
@@ -145,7 +145,7 @@ mod tests {
             let output = format!(r#"{{"access_token":"abc","expires_in":{hour}}}"#);
             assert_eq!(
                 text(&output),
-                Some(("abc".to_owned(), Some(Duration::from_secs(3_600)))),
+                Some(("abc".to_owned(), Some(Duration::from_hours(1)))),
                 "{hour}"
             );
         }
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn the_tools_of_aws_and_google_print_more_than_a_token() {
-        let ends = unix_now() + Duration::from_secs(900);
+        let ends = unix_now() + Duration::from_mins(15);
         let aws = parse_token(&format!("('aHR0cHM6Ly9rYWZrYQ', {})\n", ends.as_millis()))
             .expect("a token");
         assert!(

@@ -22,7 +22,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
 /// A connection without requests is closed after this long.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Sends a request once the broker has answered all earlier ones, and waits without a limit.
 pub(crate) async fn send(
@@ -221,6 +221,6 @@ mod tests {
                 assert!(next.await.expect("no panic"));
             }
         };
-        tokio::time::timeout(Duration::from_secs(60), scenario).await.expect("it ends");
+        tokio::time::timeout(Duration::from_mins(1), scenario).await.expect("it ends");
     }
 }

@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// A request that can wait for ZooKeeper is never repeated, so it has to outlast an outage.
-const ZOOKEEPER_TIMEOUT: Duration = Duration::from_secs(20 * 60);
+const ZOOKEEPER_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// The task that continues partition moves. It ends when it is dropped; the cluster completes the
 /// moves that have started.

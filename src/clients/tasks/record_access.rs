@@ -39,7 +39,7 @@ const RECORDS_MAX: usize = 100_000;
 /// The most bytes of keys, values and headers in one result.
 const RESULT_BYTES_MAX: u64 = 64 << 20;
 /// The longest timeout of a read.
-const TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
+const TIMEOUT_MAX: Duration = Duration::from_hours(1);
 /// A sample leaves out the partitions that make no progress for this long.
 const SAMPLE_STALL_TIMEOUT: Duration = Duration::from_secs(3);
 

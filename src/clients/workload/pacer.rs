@@ -88,7 +88,7 @@ mod tests {
             let mut pacer = RecordPacer::new(Duration::from_secs(interval_s));
             let mut passed = Duration::ZERO;
             let mut sent = 0;
-            while passed < Duration::from_secs(600) {
+            while passed < Duration::from_mins(10) {
                 let delay = pacer.next_delay(Duration::from_millis(100), ClockSpeed::default());
                 passed += delay;
                 sent += pacer.take_due_count(delay, ClockSpeed::default());
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn a_machine_that_slept_causes_no_burst() {
         let mut pacer = RecordPacer::new(Duration::from_millis(1));
-        assert!(pacer.take_due_count(Duration::from_secs(3_600), ClockSpeed::default()) <= 501);
+        assert!(pacer.take_due_count(Duration::from_hours(1), ClockSpeed::default()) <= 501);
     }
 
     #[test]

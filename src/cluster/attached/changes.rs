@@ -280,6 +280,7 @@ fn consume_change(command: &ConsumeCommand) -> Option<Change> {
 mod tests {
     use super::*;
     use kafkarium_command::{command_docs, parse_line};
+    use std::assert_matches;
 
     #[test]
     fn a_command_of_the_grammar_has_no_change_exactly_if_it_only_reads() {
@@ -308,7 +309,7 @@ mod tests {
         for line in
             ["spread", "elect preferred", "reassign cancel", "topic create __consumer_offsets"]
         {
-            assert!(matches!(changes(line)[..], [Change::Shared(_)]), "{line}");
+            assert_matches!(changes(line)[..], [Change::Shared(_)], "{line}");
         }
         assert_eq!(changes("consume a --group b"), [Change::Use(Resource::group("b"))]);
         assert_eq!(

@@ -28,7 +28,7 @@ use kafkarium_workload::commands::{WorkloadLauncher, execute_consume};
 use std::time::Duration;
 
 /// How long a fault waits for the user's confirmation.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(600);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_mins(10);
 /// How many commands `undo` can revert.
 const UNDO_DEPTH_MAX: usize = 100;
 

@@ -18,7 +18,7 @@ use serde_json::json;
 use std::time::Duration;
 
 /// How long the node command may take in the console. A JVM on a busy machine starts slowly.
-pub(super) const NODE_COMMAND_TIMEOUT: Duration = Duration::from_secs(180);
+pub(super) const NODE_COMMAND_TIMEOUT: Duration = Duration::from_mins(3);
 /// How long the cluster may take to show that a node is down, or is back.
 const NODE_STATE_TIMEOUT: Duration = Duration::from_millis(NODE_STATE_TIMEOUT_MS);
 

@@ -213,7 +213,7 @@ fn read_end_of(mut pipe: impl Read + Send + 'static) -> io::Result<Receiver<Vec<
 mod tests {
     use super::*;
 
-    const TIMEOUT: Option<Duration> = Some(Duration::from_secs(60));
+    const TIMEOUT: Option<Duration> = Some(Duration::from_mins(1));
 
     fn command(text: &str) -> NodeCommand {
         text.parse().expect("it has its placeholders")

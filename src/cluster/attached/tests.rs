@@ -33,6 +33,7 @@ use kafkarium_view::{
     AttachedClusterDataKind, BrokerState, ClusterView, ExplanationSubject, PartitionRow,
     PartitionSeverity, TimelineEventKind, ViewRequest,
 };
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -464,7 +465,7 @@ fn the_downtime_of_a_broker_is_known_only_if_it_ever_responded() {
     harness.advance(3_000);
     harness.cluster.down.insert(2);
     harness.advance(3_000);
-    assert!(matches!(harness.view(None).brokers[1].state, BrokerState::Silent { .. }));
+    assert_matches!(harness.view(None).brokers[1].state, BrokerState::Silent { .. });
     assert_eq!(
         harness.feed.unresponsive_from_start,
         BTreeSet::new(),
@@ -734,10 +735,7 @@ fn group_lag_is_polled_when_groups_come_into_view() {
     }
     harness.advance(12_000);
     let stale = harness.observer.group_lag(&names[0]);
-    assert!(
-        matches!(stale, Measured::Old { value: 70, age_ms: Some(12_000..20_000) }),
-        "{stale:?}"
-    );
+    assert_matches!(stale, Measured::Old { value: 70, age_ms: Some(12_000..20_000) });
     assert_eq!(harness.observer.group_lag(&names[100]), Measured::Awaited, "it was not polled");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
     let last = &names[199];

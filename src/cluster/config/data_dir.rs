@@ -573,6 +573,7 @@ fn remove_stale_folders(runtime: &Path) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn in_folder(folder: &Path) -> Result<DataDir, DataDirError> {
         DataDir::open(&DataDirLocation::Folder(folder.to_owned()))
@@ -653,7 +654,7 @@ mod tests {
     fn a_folder_with_foreign_files_is_left_unchanged() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         fs::write(temporary.path().join("thesis.txt"), "years of work").expect("written");
-        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
+        assert_matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. }));
         assert_eq!(fs::read_dir(temporary.path()).expect("read").count(), 1);
     }
 
@@ -684,7 +685,7 @@ mod tests {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
         fs::write(temporary.path().join("thesis.txt"), "years of work").expect("written");
-        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
+        assert_matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. }));
         fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(in_folder(temporary.path()).expect("ours"));
         let marker = durable_file::read_json_or_backup::<DataDirFormatFile>(
@@ -742,10 +743,10 @@ mod tests {
     fn a_newer_layout_is_refused() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         fs::write(temporary.path().join(MARKER_FILE), r#"{"format":99}"#).expect("written");
-        assert!(matches!(
+        assert_matches!(
             in_folder(temporary.path()),
             Err(DataDirError::NewerFormat { format: 99, .. })
-        ));
+        );
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub(crate) const REVIEWED_STEP_MIN: Duration = BUSY_THRESHOLD.saturating_sub(TIC
 const REPORTED_PERIOD_MIN: Duration = Duration::from_millis(100);
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const WAIT_PER_MINUTE_MAX: Duration = Duration::from_secs(15);
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 /// A broker gets one report in this time at most. It sums up the busy periods since the last one.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 /// Busy periods that add up to less within [`REPORT_INTERVAL`] get no report.

@@ -249,7 +249,7 @@ mod tests {
     fn a_report_is_counted_before_the_search_for_its_process() {
         let report = ConnectionTrafficReport::new(ConnectionId(1), Arc::default());
         let reports = vec![ConnectionTrafficReport { throttle_ms: 5, ..report }];
-        let next_scan = Some(Instant::now() + Duration::from_secs(3_600));
+        let next_scan = Some(Instant::now() + Duration::from_hours(1));
         let mut resolver = ClientProcessResolver { next_scan, ..ClientProcessResolver::default() };
 
         let before = resolver.resolve_reports(reports.clone(), &BTreeMap::new());

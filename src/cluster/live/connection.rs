@@ -105,10 +105,8 @@ impl ResponseQueue {
 
     /// Moves responses that have passed the link to the output.
     pub(super) fn release_delayed(&mut self, now: Instant) {
-        while self.delayed.front().is_some_and(|delayed| delayed.arrives_at <= now) {
-            if let Some(delayed) = self.delayed.pop_front() {
-                self.enqueue(delayed.frame);
-            }
+        while let Some(delayed) = self.delayed.pop_front_if(|delayed| delayed.arrives_at <= now) {
+            self.enqueue(delayed.frame);
         }
     }
 
@@ -289,13 +287,9 @@ impl ClientConnection {
     /// Sends the responses that are ready, in the order of the requests.
     pub(super) fn send_ready_responses(&self, mut state: MutexGuard<'_, ResponseQueue>) {
         let was_idle = state.out.is_empty();
-        while matches!(
-            state.slots.front(),
-            Some(ResponseSlot { reply: ResponseReadiness::Ready(_), .. })
-        ) {
-            if let Some(ResponseSlot { reply: ResponseReadiness::Ready(Some(frame)), .. }) =
-                state.slots.pop_front()
-            {
+        let is_ready = |slot: &mut ResponseSlot| matches!(slot.reply, ResponseReadiness::Ready(_));
+        while let Some(slot) = state.slots.pop_front_if(is_ready) {
+            if let ResponseReadiness::Ready(Some(frame)) = slot.reply {
                 self.pass_to_link(&mut state, frame);
             }
         }

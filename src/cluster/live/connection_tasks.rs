@@ -467,7 +467,7 @@ mod tests {
     use std::net::TcpListener;
     use tokio::net::TcpStream;
 
-    const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+    const TEST_TIMEOUT: Duration = Duration::from_mins(1);
 
     fn healthy_link() -> Arc<BrokerClientNetworkLink> {
         Arc::new(BrokerClientNetworkLink::new(Arc::new(LiveHostState::for_tests()), BrokerId(1)))

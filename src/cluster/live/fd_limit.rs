@@ -18,7 +18,7 @@ const OPEN_MAX: u64 = 10_240;
 /// less.
 const RESERVED_FOR_PLAINTEXT: usize = 64;
 /// The minimum time between two warnings about refused connections.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The connections that all brokers of a cluster may have open.
 pub(crate) struct ClusterConnectionLimit {

@@ -463,6 +463,7 @@ fn format_cluster_id(id: uuid::Uuid) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn start(
         folder: &Path,
@@ -580,7 +581,7 @@ mod tests {
             (open(Some(3)).expect("more"), open(None).expect("kept"), text().contains("log_dirs")),
             (3, 3, true)
         );
-        assert!(matches!(open(Some(2)), Err(ClusterManifestError::FewerLogDirs { known: 3 })));
+        assert_matches!(open(Some(2)), Err(ClusterManifestError::FewerLogDirs { known: 3 }));
     }
 
     #[test]

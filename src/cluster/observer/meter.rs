@@ -103,7 +103,7 @@ impl RateMeter {
         };
 
         // An increase can be half a gap late, and is only seen at the next poll.
-        let gaps_ms = self.increases.windows(2).map(|pair| pair[1].at_ms - pair[0].at_ms);
+        let gaps_ms = self.increases.array_windows().map(|[old, new]| new.at_ms - old.at_ms);
         let usual_gap_ms = gaps_ms.max().unwrap_or(0).max(period_ms);
         if at_ms - newest.at_ms > BURST_MS.max(usual_gap_ms * 3 / 2 + SLOT_MS.max(period_ms)) {
             return Rate::ZERO;

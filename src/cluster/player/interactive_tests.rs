@@ -5,6 +5,7 @@ use kafkarium_command::parse_line;
 use kafkarium_lessons::lessons;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_view::{ConsoleBackend, LessonReaderAction, LessonState, ViewRequest, ViewTimeMode};
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ fn run_until_paused(sim: &mut InteractiveSim) -> Duration {
     while !sim.is_paused() {
         sim.advance(step);
         watched += step;
-        assert!(watched < Duration::from_secs(60), "nobody watches for so long");
+        assert!(watched < Duration::from_mins(1), "nobody watches for so long");
     }
     watched
 }
@@ -42,7 +43,7 @@ fn time_passes_only_while_a_step_runs() {
     assert_eq!(fingerprint(&sim), before);
     sim.handle_lesson_action(&LessonReaderAction::Next);
     let view = sim.view(&ViewRequest::default());
-    assert!(matches!(view.clock, ViewTimeMode::Live { .. }));
+    assert_matches!(view.clock, ViewTimeMode::Live { .. });
     let lesson = view.lesson.clone().expect("a lesson");
     assert!(matches!(lesson.state, LessonState::Running(_)) && lesson.stopped_at_ms.is_none());
     run_until_paused(&mut sim);

@@ -442,6 +442,7 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
 mod tests {
     use super::*;
     use kafkarium_sim::run::SimRun;
+    use std::assert_matches;
 
     #[test]
     fn a_lesson_has_its_own_cluster_and_leaving_returns_to_the_base_cluster() {
@@ -461,9 +462,9 @@ mod tests {
         backend.apply_lesson_action(LessonReaderAction::Leave);
         assert_eq!(backend.view(&request), before);
         backend.apply_lesson_action(LessonReaderAction::Open("nothing".into()));
-        assert!(matches!(
+        assert_matches!(
             &backend.take_replies()[..],
             [ConsoleCommandReply { outcome: ConsoleCommandOutcome::Failed { .. }, .. }]
-        ));
+        );
     }
 }

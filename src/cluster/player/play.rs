@@ -569,6 +569,7 @@ fn line_number(shown: &ShownLessonPart) -> usize {
 mod tests {
     use super::*;
     use crate::{initial_timeline, is_same_output};
+    use std::assert_matches;
 
     const LESSON: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 3 brokers\nseed: 7\n---\n\
         Every partition has one leader.\n\n```kafkarium\ntopic create orders --partitions 1 --replicas 3\n\
@@ -607,10 +608,7 @@ mod tests {
         let expected = "orders-0@0 tea\norders: no leader answers; read 1 record, but could not \
                         finish orders-1";
         let read = &shown[shown.len() - 2];
-        assert!(
-            matches!(read, ShownLessonPart::Command { output, .. } if output == expected),
-            "{read:?}"
-        );
+        assert_matches!(read, ShownLessonPart::Command { output, .. } if output == expected);
     }
 
     #[test]
@@ -639,11 +637,13 @@ mod tests {
     fn a_correct_lesson_plays_to_its_end_deterministically() {
         let (shown, mismatch, player) = play(LESSON);
         assert_eq!((mismatch, player.progress()), (None, (8, 8)));
-        assert!(
-            matches!(&shown[0], ShownLessonPart::LessonScene(title) if title == "The leader dies")
+        assert_matches!(
+            &shown[0],
+            ShownLessonPart::LessonScene(title) if title == "The leader dies"
         );
-        assert!(
-            matches!(&shown[7], ShownLessonPart::Command { output, .. } if output == "alive is 2.")
+        assert_matches!(
+            &shown[7],
+            ShownLessonPart::Command { output, .. } if output == "alive is 2."
         );
         assert_eq!(shown, play(LESSON).0);
     }

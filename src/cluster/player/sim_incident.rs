@@ -29,7 +29,7 @@ const CHECK_DELAY: Duration = Duration::from_millis(250);
 const KEY_DELAY: Duration = Duration::from_millis(700);
 
 /// How long a solved incident runs on at most, for its replicas to catch up.
-const CATCH_UP_MAX: Duration = Duration::from_secs(60);
+const CATCH_UP_MAX: Duration = Duration::from_mins(1);
 /// The virtual time between two looks at them. The observer knows of a change after this time.
 const CATCH_UP_STEP: Duration = Duration::from_secs(1);
 

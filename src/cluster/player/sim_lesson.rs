@@ -425,6 +425,7 @@ mod tests {
     use crate::{LessonHost, LessonPlayer, initial_timeline};
     use kafkarium_lessons::parse_builtin;
     use kafkarium_view::lesson_model::LessonFocus;
+    use std::assert_matches;
 
     fn open(name: &str) -> (SimLesson, SimTimeline) {
         let definition = parse_builtin(name).expect("it ships");
@@ -479,8 +480,9 @@ mod tests {
         lesson.advance_to(before + Duration::from_secs(5), &mut timeline);
         assert_eq!(timeline.now(), before, "no time passes while it waits");
         lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
-        assert!(
-            matches!(lesson.view(timeline.now()).state, LessonState::Running(line) if line.starts_with("wait isr"))
+        assert_matches!(
+            lesson.view(timeline.now()).state,
+            LessonState::Running(line) if line.starts_with("wait isr")
         );
         run(&mut lesson, &mut timeline);
         assert_eq!(
@@ -490,8 +492,9 @@ mod tests {
         );
         lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
         assert_eq!(lesson.view(timeline.now()).state, LessonState::Asking);
-        assert!(
-            matches!(lesson.view(timeline.now()).focus, LessonFocus::Scene(topic, _) if &*topic == "orders")
+        assert_matches!(
+            lesson.view(timeline.now()).focus,
+            LessonFocus::Scene(topic, _) if &*topic == "orders"
         );
         lesson.handle_action(&LessonReaderAction::Choose(0), &mut timeline);
         lesson.handle_action(&LessonReaderAction::Next, &mut timeline);

@@ -330,6 +330,7 @@ impl ScramProofVerifier {
 pub(super) mod tests {
     use super::*;
     use crate::access::delegation::DelegationToken;
+    use std::assert_matches;
     use std::collections::BTreeMap;
     use std::num::NonZeroU32;
 
@@ -441,7 +442,7 @@ pub(super) mod tests {
             "",
             0,
         );
-        assert!(matches!(next, Ok(SaslStepResult::Authenticated { user, .. }) if user == "user"));
+        assert_matches!(next, Ok(SaslStepResult::Authenticated { user, .. }) if user == "user");
     }
 
     #[test]
@@ -558,8 +559,10 @@ pub(super) mod tests {
                 0,
             )
         };
-        assert!(
-            matches!(evaluate("\0user\0pencil"), Ok(SaslStepResult::Authenticated { user, final_message, .. }) if user == "user" && final_message.is_empty())
+        assert_matches!(
+            evaluate("\0user\0pencil"),
+            Ok(SaslStepResult::Authenticated { user, final_message, .. })
+                if user == "user" && final_message.is_empty()
         );
         assert!(evaluate("user\0user\0pencil").is_ok());
         for (said, failure) in [

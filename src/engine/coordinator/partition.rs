@@ -119,8 +119,8 @@ impl<A> CoordinatorPartition<A> {
 
     fn take_follow_ups_while(&mut self, is_done: impl Fn(&UncommittedWrite<A>) -> bool) -> Vec<A> {
         let mut done = Vec::new();
-        while self.writes.front().is_some_and(&is_done) {
-            done.extend(self.writes.pop_front().map(|write| write.follow_up));
+        while let Some(write) = self.writes.pop_front_if(|write| is_done(write)) {
+            done.push(write.follow_up);
         }
         done
     }

@@ -844,8 +844,9 @@ impl CoordinatorShard for GroupShard {
 
     /// Applies the changes up to the high watermark to the committed state.
     fn commit_up_to(&mut self, _cx: &mut Ctx, high_watermark: i64) {
-        while self.uncommitted.front().is_some_and(|(end, _)| *end <= high_watermark) {
-            let (_, change) = self.uncommitted.pop_front().expect("just seen");
+        while let Some((_, change)) =
+            self.uncommitted.pop_front_if(|(end, _)| *end <= high_watermark)
+        {
             self.committed.apply_change(&change);
         }
         self.removed_classic_groups.retain(|id, _| {

@@ -135,8 +135,9 @@ impl QuorumLeaderState {
 
     /// The records of a committed batch, if they were kept. Those of earlier batches are dropped.
     pub(super) fn take_cached_records(&mut self, base_offset: i64) -> Option<Vec<MetadataRecord>> {
-        while self.unapplied.front().is_some_and(|batch| batch.base_offset <= base_offset) {
-            let batch = self.unapplied.pop_front()?;
+        while let Some(batch) =
+            self.unapplied.pop_front_if(|batch| batch.base_offset <= base_offset)
+        {
             if batch.base_offset == base_offset {
                 return Some(batch.records);
             }

@@ -398,10 +398,7 @@ impl MetadataLog {
 
     /// Advances the persisted end over all writes up to the sequence number `seq`.
     pub(super) fn on_persisted(&mut self, seq: u64) {
-        while let Some(&pending) = self.unpersisted.front()
-            && pending.seq <= seq
-        {
-            self.unpersisted.pop_front();
+        while let Some(pending) = self.unpersisted.pop_front_if(|pending| pending.seq <= seq) {
             self.persisted_end = self.persisted_end.max(pending.end);
         }
     }

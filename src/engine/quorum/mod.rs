@@ -370,9 +370,9 @@ impl Quorum {
         self.end_recovery_if_persisted(cx, seq);
         self.election_seq = self.election_seq.filter(|waits_for| *waits_for > seq);
 
-        while self.deferred.front().is_some_and(|deferred| deferred.seq <= seq) {
-            let DeferredPeerResponse { to, correlation_id, response, .. } =
-                self.deferred.pop_front().expect("there is one");
+        while let Some(DeferredPeerResponse { to, correlation_id, response, .. }) =
+            self.deferred.pop_front_if(|deferred| deferred.seq <= seq)
+        {
             RpcTracker::send_response(cx, to, correlation_id, response);
         }
 

@@ -241,10 +241,7 @@ impl ReplicaManager {
     ) {
         self.begin_step(cx, env);
 
-        while let Some(&write) = self.unpersisted_writes.front()
-            && write.seq <= seq
-        {
-            self.unpersisted_writes.pop_front();
+        while let Some(write) = self.unpersisted_writes.pop_front_if(|write| write.seq <= seq) {
             let id = write.partition;
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
 

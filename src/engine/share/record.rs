@@ -154,7 +154,7 @@ pub(crate) fn merge_state_batches(
     new: &[ShareStateBatch],
     start: i64,
 ) -> Vec<ShareStateBatch> {
-    let is_in_order = new.windows(2).all(|pair| pair[0].last < pair[1].first);
+    let is_in_order = new.array_windows().all(|[a, b]| a.last < b.first);
     if !is_in_order {
         return new
             .iter()

@@ -9,6 +9,7 @@ use kafka_protocol::messages::incremental_alter_configs_request::{
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
+use std::assert_matches;
 use uuid::Uuid;
 
 impl Cluster {
@@ -139,8 +140,9 @@ fn settings_are_checked() {
         ("speed", "1"),
     ] {
         let error = cluster.subscribe("mine", &[(wrong.0, Some(wrong.1))]);
-        assert!(
-            matches!(error, ErrorCode::InvalidConfig | ErrorCode::InvalidRequest),
+        assert_matches!(
+            error,
+            ErrorCode::InvalidConfig | ErrorCode::InvalidRequest,
             "{wrong:?}: {error:?}"
         );
     }

@@ -543,8 +543,8 @@ impl CoordinatorShard for TxnCoordinatorShard {
         if !self.is_active() {
             return;
         }
-        while self.uncommitted.front().is_some_and(|(end, _)| *end <= high_watermark) {
-            let (end, id) = self.uncommitted.pop_front().expect("just seen");
+        while let Some((end, id)) = self.uncommitted.pop_front_if(|(end, _)| *end <= high_watermark)
+        {
             let Some(entry) = self.entries.get_mut(&id) else { continue };
             if entry.pending.as_ref().is_none_or(|(pending, _)| *pending != end) {
                 continue;

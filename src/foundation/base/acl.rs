@@ -450,6 +450,7 @@ fn common_prefix_length(name: &str, other: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     const TOPIC: ResourceType = ResourceType::Topic;
 
@@ -617,7 +618,7 @@ mod tests {
             acls.authorize(&config(allow_everyone), subject, Operation::Write, resource)
         };
         assert_eq!(decide(admin, false, (TOPIC, "orders")), AclDecision::SuperUser);
-        assert!(matches!(decide(APP, true, (TOPIC, "orders")), AclDecision::Denied(_)));
+        assert_matches!(decide(APP, true, (TOPIC, "orders")), AclDecision::Denied(_));
         // An ACL for another operation also matches the group.
         assert_eq!(
             decide(APP, true, (ResourceType::Group, "billing")),

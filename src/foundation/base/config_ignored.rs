@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn each_is_sorted_and_in_one_table_only() {
-        assert!(IGNORED_CONFIGS.windows(2).all(|pair| pair[0].name < pair[1].name), "sorted");
+        assert!(IGNORED_CONFIGS.array_windows().all(|[a, b]| a.name < b.name), "sorted");
         for def in IGNORED_CONFIGS {
             assert!(BROKER_CONFIGS.iter().all(|other| other.name != def.name), "{}", def.name);
             assert_eq!(find_config_def(ConfigScope::Broker, def.name), Some(def));

@@ -699,7 +699,7 @@ mod tests {
     #[test]
     fn names_are_sorted_and_unique_and_every_default_is_valid() {
         for table in [TOPIC_CONFIGS, BROKER_CONFIGS, GROUP_CONFIGS, CLIENT_METRICS_CONFIGS] {
-            assert!(table.windows(2).all(|pair| pair[0].name < pair[1].name), "sorted");
+            assert!(table.array_windows().all(|[a, b]| a.name < b.name), "sorted");
             for def in table {
                 if let Some(default) = def.default {
                     assert_eq!(def.validate(default), Ok(()), "{}", def.name);

@@ -194,6 +194,7 @@ mod tests {
     use kafka_protocol::messages::{
         ResponseHeader, SaslAuthenticateResponse, SaslHandshakeResponse,
     };
+    use std::assert_matches;
 
     const RESPONSE_HEADER: i16 = 0;
 
@@ -219,7 +220,7 @@ mod tests {
         // A correlation id, no error, and the largest count.
         let frame = Bytes::from_static(&[0, 0, 0, 0, 0, 0, 0x7F, 0xFF, 0xFF, 0xFF]);
         let result = login(SaslMechanism::Plain).on_response(frame);
-        assert!(matches!(result, Err(LoginError::InvalidResponse(_))));
+        assert_matches!(result, Err(LoginError::InvalidResponse(_)));
     }
 
     #[test]
@@ -257,9 +258,9 @@ mod tests {
         let refused = second.on_response(response(&denied, 1)).expect_err("denied");
         assert_eq!(refused.to_string(), "login refused: Authentication failed");
         assert_eq!(format!("{second:?}"), "Login { mechanism: Plain, .. }");
-        assert!(matches!(
+        assert_matches!(
             login(SaslMechanism::Plain).on_response(Bytes::new()),
             Err(LoginError::InvalidResponse(_))
-        ));
+        );
     }
 }

@@ -211,7 +211,7 @@ mod tests {
 
     #[test]
     fn keys_rise_and_produce_is_advertised_from_zero() {
-        assert!(ApiKey::ALL.windows(2).all(|pair| pair[0].key() < pair[1].key()));
+        assert!(ApiKey::ALL.array_windows().all(|[a, b]| a.key() < b.key()));
         for api in ApiKey::ALL {
             assert_eq!(ApiKey::from_key(api.key()), Some(*api));
             assert!(api.min_version() <= api.max_version());

@@ -452,6 +452,7 @@ pub(crate) fn read_response_header(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn header(api: ApiKey, version: i16) -> RequestHeader {
         RequestHeader {
@@ -558,6 +559,6 @@ mod tests {
             correlation_id: 3,
         };
         assert_eq!(decode_request(frame(18, 9)), Err(unsupported));
-        assert!(matches!(decode_request(frame(3, 9)), Err(RequestDecodeError::Malformed { .. })));
+        assert_matches!(decode_request(frame(3, 9)), Err(RequestDecodeError::Malformed { .. }));
     }
 }

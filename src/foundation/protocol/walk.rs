@@ -390,6 +390,7 @@ mod tests {
     use super::*;
     use crate::api::ApiKey;
     use crate::schema;
+    use std::assert_matches;
 
     fn walk_error(api: ApiKey, version: i16, body: &[u8]) -> WireDecodeError {
         validate(body, schema::request(api), version, MAX_REQUEST_ELEMENTS)
@@ -405,7 +406,7 @@ mod tests {
             WireDecodeError::Truncated { field: "Topics", needed: claimed, remaining: 0 }
         );
         let error = walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x0F]);
-        assert!(matches!(error, WireDecodeError::Truncated { field: "Topics", .. }), "{error}");
+        assert_matches!(error, WireDecodeError::Truncated { field: "Topics", .. }, "{error}");
     }
 
     #[test]
@@ -425,7 +426,7 @@ mod tests {
         let schema = schema::request(ApiKey::ConsumerGroupDescribe);
         assert_eq!(validate(&named(32_767), schema, 0, 10), Ok(()));
         let error = validate(&named(32_768), schema, 0, 10).expect_err("too long");
-        assert!(matches!(error, WireDecodeError::LongString { length: 32_768, .. }), "{error}");
+        assert_matches!(error, WireDecodeError::LongString { length: 32_768, .. }, "{error}");
     }
 
     #[test]
@@ -455,10 +456,10 @@ mod tests {
         // ListConfigResources 0: an unknown tag with three bytes is valid, with four not.
         let schema = schema::request(ApiKey::ListConfigResources);
         assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 1), Ok(()));
-        assert!(matches!(
+        assert_matches!(
             validate(&[1, 77, 4, 1, 2, 3], schema, 0, 1),
             Err(WireDecodeError::Truncated { .. })
-        ));
+        );
         assert_eq!(
             validate(&[1, 77, 3, 1, 2, 3], schema, 0, 0),
             Err(WireDecodeError::TooManyElements(0))

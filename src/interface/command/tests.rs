@@ -14,6 +14,7 @@ use super::*;
 use crate::Acks;
 use kafka_protocol::messages::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
+use std::assert_matches;
 
 pub(super) fn ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().map(|id| BrokerId(*id)).collect()
@@ -510,8 +511,9 @@ fn errors_are_one_sentence_with_the_usage() {
 #[test]
 fn help_is_returned_as_text() {
     for line in ["kill --help", "help kill", "topic --help", "help"] {
-        assert!(
-            matches!(parse_line(line), Err(CommandParseError::Help(text)) if text.contains("Usage")),
+        assert_matches!(
+            parse_line(line),
+            Err(CommandParseError::Help(text)) if text.contains("Usage"),
             "{line}"
         );
     }
@@ -553,7 +555,7 @@ fn values_keep_their_meaning() {
         ("earliest", ConsumeStartPosition::Earliest),
         ("120", ConsumeStartPosition::Offset(120)),
         ("-10", ConsumeStartPosition::Last(10)),
-        ("5m", ConsumeStartPosition::Time(time::TimeArg::Ago(Duration::from_secs(300)))),
+        ("5m", ConsumeStartPosition::Time(time::TimeArg::Ago(Duration::from_mins(5)))),
         ("1970-01-01T00:00:01Z", ConsumeStartPosition::Time(time::TimeArg::Timestamp(1_000))),
     ] {
         assert_eq!(text.parse(), Ok(from), "{text}");

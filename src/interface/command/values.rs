@@ -334,8 +334,8 @@ impl RecordRate {
     pub fn interval(self) -> Duration {
         let unit = match self.per {
             RateTimeUnit::Second => Duration::from_secs(1),
-            RateTimeUnit::Minute => Duration::from_secs(60),
-            RateTimeUnit::Hour => Duration::from_secs(3_600),
+            RateTimeUnit::Minute => Duration::from_mins(1),
+            RateTimeUnit::Hour => Duration::from_hours(1),
         };
         unit / self.count
     }

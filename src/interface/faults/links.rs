@@ -44,7 +44,7 @@ const MAX_LOSSES: u32 = 7;
 const BACKLOG_MAX: Duration = Duration::from_secs(5);
 /// The same for the fetches of followers. It only limits the number of probes that wait behind a
 /// response.
-const REPLICATION_BACKLOG_MAX: Duration = Duration::from_secs(3_600);
+const REPLICATION_BACKLOG_MAX: Duration = Duration::from_hours(1);
 
 /// The most messages that wait on a held or cut link: those of minutes. The senders of older ones
 /// have given up.

@@ -443,7 +443,7 @@ mod tests {
     #[test]
     fn terms_are_in_order_and_each_is_there_once() {
         let names: Vec<String> = GLOSSARY.iter().map(|term| term.name.to_lowercase()).collect();
-        assert!(names.is_sorted() && names.windows(2).all(|pair| pair[0] != pair[1]), "{names:?}");
+        assert!(names.is_sorted() && names.array_windows().all(|[a, b]| a != b), "{names:?}");
         assert!(
             GLOSSARY
                 .iter()

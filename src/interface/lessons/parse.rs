@@ -683,6 +683,7 @@ mod tests {
     use super::*;
     use kafkarium_command::ClusterPredicate;
     use kafkarium_view::lesson_model::LessonTextSpan;
+    use std::assert_matches;
 
     const HEADER: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 5 brokers\nseed: 7\nlive: true\n---\n";
 
@@ -712,8 +713,10 @@ mod tests {
             panic!("text")
         };
         assert_eq!((paragraph.line, paragraph.spans.len()), (8, 5));
-        assert!(
-            matches!(&paragraph.spans[3], LessonTextSpan::Claim(ClusterPredicate::Leader { .. }, text) if text == "broker 1 leads orders-0")
+        assert_matches!(
+            &paragraph.spans[3],
+            LessonTextSpan::Claim(ClusterPredicate::Leader { .. }, text)
+                if text == "broker 1 leads orders-0"
         );
         let lines: Vec<(usize, &str)> =
             lesson.command_lines().map(|line| (line.number, line.text.as_str())).collect();
@@ -722,8 +725,10 @@ mod tests {
         assert!(
             item.is_item && matches!(&item.spans[1], LessonTextSpan::Code(code) if code == "acks")
         );
-        assert!(
-            matches!(&lesson.scenes[1].parts[1], LessonSceneElement::Text(item) if item.spans == [LessonTextSpan::Strong("two".to_owned())])
+        assert_matches!(
+            &lesson.scenes[1].parts[1],
+            LessonSceneElement::Text(item)
+                if item.spans == [LessonTextSpan::Strong("two".to_owned())]
         );
         let expected = lesson
             .command_blocks()
@@ -732,9 +737,9 @@ mod tests {
             .expect("an answer");
         assert_eq!((expected.text.as_str(), expected.line), ("1 up\n2 up", 23));
         assert_eq!(&lesson.source[expected.range], "1 up\n2 up\n");
-        assert!(
-            matches!(&lesson.command_lines().nth(2).expect("a line").action, LessonScriptAction::Command(wait)
-            if matches!(**wait, Command::Wait { .. }))
+        assert_matches!(
+            &lesson.command_lines().nth(2).expect("a line").action,
+            LessonScriptAction::Command(wait) if matches!(**wait, Command::Wait { .. })
         );
     }
 

@@ -7,6 +7,7 @@ use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use proptest::prelude::*;
+use std::assert_matches;
 
 const FIRST_OP: WriteSeq = 17;
 
@@ -179,7 +180,7 @@ fn only_the_damaged_record_is_lost_and_it_is_reported() {
         let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes))
             .expect("known")
             .expect("a segment");
-        let hit = bounds.windows(2).position(|record| (record[0]..record[1]).contains(&at));
+        let hit = bounds.array_windows().position(|&[start, end]| (start..end).contains(&at));
         let mut expected = debug_texts(&ops());
         let missing: Vec<_> =
             replay.damage.iter().map(|damage: &JournalSegmentGap| damage.missing.clone()).collect();
@@ -287,7 +288,7 @@ fn another_format_is_refused_and_a_damaged_mark_is_not_one() {
     bytes[28..SEGMENT_HEADER].copy_from_slice(&crc.to_le_bytes());
     let refused = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes))
         .expect_err("an unknown format");
-    assert!(matches!(refused, JournalReadError::UnknownFormat(format) if format == "07"));
+    assert_matches!(refused, JournalReadError::UnknownFormat(format) if format == "07");
 }
 
 proptest! {
@@ -301,8 +302,8 @@ proptest! {
         let before = bytes.clone();
         let range = from % end..(from % end + length).min(bytes.len());
         bytes[range.clone()].fill(with);
-        let touches = |record: &[usize]| before[record[0]..record[1]] != bytes[record[0]..record[1]];
-        let touched: Vec<bool> = bounds.windows(2).map(touches).collect();
+        let touches = |&[start, end]: &[usize; 2]| before[start..end] != bytes[start..end];
+        let touched: Vec<bool> = bounds.array_windows().map(touches).collect();
         let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
         let expected: Vec<String> = debug_texts(&ops()).into_iter().zip(&touched).filter(|(_, touched)| !**touched).map(|(op, _)| op).collect();
         prop_assert_eq!(read_ops(&replay), expected);

@@ -44,7 +44,7 @@ mod tests {
         let filled =
             fill_placeholders(line, &[("{dir}", value.to_owned()), ("{key}", "7".to_owned())]);
         let shell = Command::new("/bin/sh").args(["-c", &filled]).kill_on_drop(true).output();
-        let ended = tokio::time::timeout(Duration::from_secs(60), shell).await.expect("in time");
+        let ended = tokio::time::timeout(Duration::from_mins(1), shell).await.expect("in time");
         let output = ended.expect("a shell").stdout;
         assert_eq!(
             String::from_utf8_lossy(&output),

@@ -745,7 +745,7 @@ mod tests {
     fn every_metric_has_a_unique_valid_name() {
         let mut names: Vec<&str> = METRICS.iter().map(|metric| metric.name).collect();
         names.sort_unstable();
-        assert!(names.windows(2).all(|pair| pair[0] != pair[1]));
+        assert!(names.array_windows().all(|[a, b]| a != b));
         let is_counted = |name: &str| name.ends_with("_total") || name.ends_with("_count");
         let is_counter = |metric: &PrometheusMetric| {
             is_counted(metric.name) == (metric.kind == MetricType::Counter)

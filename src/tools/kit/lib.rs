@@ -69,7 +69,7 @@ pub use kafkarium_view::record_access::RecordPosition;
 pub use records::{NewRecord, Record};
 
 /// How long brokers may take to start; on an idle machine it is a tenth of a second.
-const START_TIMEOUT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long the ledger waits for partitions without a leader.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -30,10 +30,10 @@ pub(super) fn insert_targets(sql: &str) -> Vec<(usize, String)> {
 
 /// Whether the tokens have a name anywhere but as the target of an insert.
 pub(super) fn names_apart_from_inserts(tokens: &[&str], name: &str) -> bool {
-    let is_use = |pair: &[&str]| {
-        !is_any_of(pair[0], &["into"]) && unquote(pair[1]).eq_ignore_ascii_case(name)
+    let is_use = |[before, token]: &[&str; 2]| {
+        !is_any_of(before, &["into"]) && unquote(token).eq_ignore_ascii_case(name)
     };
-    tokens.windows(2).any(is_use)
+    tokens.array_windows().any(is_use)
 }
 
 /// Whether the statements may read a table of this name without a schema.

@@ -171,9 +171,10 @@ impl FileTextCells {
     /// The names under which a statement may read the file: its own, those of common tables and
     /// subqueries, and their aliases.
     fn find_table_names<'a>(&self, tokens: &[&'a str]) -> Vec<Cow<'a, str>> {
-        let common =
-            tokens.windows(3).filter(|three| is_any_of(three[1], &["as"]) && three[2] == "(");
-        let mut names = Vec::from_iter(common.map(|three| unquote(three[0])));
+        let common = tokens
+            .array_windows()
+            .filter(|[_, word, next]| is_any_of(word, &["as"]) && *next == "(");
+        let mut names = Vec::from_iter(common.map(|[name, ..]| unquote(name)));
         names.push(self.file.clone().into());
 
         let is_source = |at: &usize| tokens[*at] == ")" || names.contains(&unquote(tokens[*at]));

@@ -7,6 +7,7 @@ use crate::messages::{
 use crate::panic_link;
 use crate::session::BrowserSession;
 use serde_json::{Value, json};
+use std::assert_matches;
 
 /// A page with a terminal.
 struct TestPage {
@@ -329,7 +330,7 @@ fn buttons_type_nothing_into_a_form_and_the_command_field_fills_it() {
     assert_eq!(page.state.field, CommandFieldMode::Text { label: "name".into(), is_secret: false });
     page.send(json!({ "type": "fieldEdit", "deleted": 0, "inserted": "pax" }));
     page.send(json!({ "type": "shareLink" }));
-    assert!(matches!(page.effects.last(), Some(PageEffect::ShareLink { .. })));
+    assert_matches!(page.effects.last(), Some(PageEffect::ShareLink { .. }));
     page.send(json!({ "type": "fieldEdit", "deleted": 1, "inserted": "y" }));
     page.send(json!({ "type": "fieldSubmit", "text": "pay" }));
     assert!(page.address().contains("+topic+create+pay+"), "{}", page.address());

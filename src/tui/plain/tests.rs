@@ -6,6 +6,7 @@ use crate::headline::tests::card;
 use kafkarium_view::{
     BrokerId, BrokerState, ClusterView, PartitionName, SimulationInfo, StuckGroup, StuckReason,
 };
+use std::assert_matches;
 
 fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
     let mut view = ClusterView { at_ms, ..ClusterView::default() };
@@ -190,8 +191,9 @@ fn a_headline_is_printed_if_only_its_subject_changes() {
     reporter.report_summary(&with_stuck("billing", 9_000));
     assert_eq!(reporter.report_changes(&with_stuck("billing", 10_000), 0), [""; 0]);
     let lines = reporter.report_changes(&with_stuck("mailer", 11_000), 0);
-    assert!(
-        matches!(&lines[..], [line] if line.contains("mailer has committed nothing")),
+    assert_matches!(
+        &lines[..],
+        [line] if line.contains("mailer has committed nothing"),
         "{lines:?}"
     );
 }

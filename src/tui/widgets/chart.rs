@@ -69,7 +69,7 @@ pub fn render_chart(points: &[ChartPoint], title: &str, width: u16, height: u16)
     let scaled: Option<Vec<(f64, f64)>> =
         points.iter().map(|point| Some((point.at?, point.value))).collect();
     let grows = |points: &Vec<(f64, f64)>| {
-        points.len() > 2 && points.windows(2).all(|pair| pair[0].0 < pair[1].0)
+        points.len() > 2 && points.array_windows().all(|[a, b]| a.0 < b.0)
     };
     match scaled.filter(grows) {
         Some(points) => render_line_chart(&points, title, width, height),

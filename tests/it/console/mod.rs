@@ -42,6 +42,7 @@ use kafkarium_view::{
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Color;
+use std::assert_matches;
 
 /// Runs a line in the palette.
 fn run_in_palette(console: &mut FakeConsole, line: &str) {
@@ -193,7 +194,7 @@ fn dialogs() {
 fn a_search_of_the_help_runs_no_key() {
     let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
     console.keys("?quorum Hu");
-    assert!(matches!(console.model.overlays[..], [Dialog::Help(_)]), "{}", console.text());
+    assert_matches!(console.model.overlays[..], [Dialog::Help(_)], "{}", console.text());
     assert!(console.cluster.submitted.is_empty() && console.terminal_cmds.is_empty());
 }
 
@@ -451,11 +452,7 @@ fn console_commands_change_only_the_console() {
     console.terminal_cmds.clear();
     console.send(Msg::Key(KeyEvent::new(KeyCode::Char('s'), KeyModifiers::CONTROL)));
     let named = |path: &std::path::Path| path.to_string_lossy().starts_with("kafkarium-cluster-");
-    assert!(
-        matches!(&console.terminal_cmds[..], [Cmd::Screenshot(path)] if named(path)),
-        "{:?}",
-        console.terminal_cmds
-    );
+    assert_matches!(&console.terminal_cmds[..], [Cmd::Screenshot(path)] if named(path));
     run_in_palette(&mut console, "theme pink");
     assert!(console.text().contains("There is no theme"), "{}", console.text());
     assert!(console.cluster.submitted.is_empty(), "none of it concerns the cluster");
@@ -560,7 +557,7 @@ fn output_of_a_command_gets_a_page() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys(":topic list");
     console.press(KeyCode::Enter);
-    assert!(matches!(console.model.overlays.last(), Some(Dialog::Output(_))), "{}", console.text());
+    assert_matches!(console.model.overlays.last(), Some(Dialog::Output(_)), "{}", console.text());
     console.press(KeyCode::Esc);
     assert!(console.model.overlays.is_empty());
 }
@@ -604,8 +601,9 @@ fn a_record_is_produced_by_hand() {
         ("orders", Some("eu-1".into()), Some("hello: world?".into()))
     );
     assert!(console.text().contains("Sent 1 record to orders-3"));
-    assert!(
-        matches!(console.model.overlays.last(), Some(Dialog::Form(_))),
+    assert_matches!(
+        console.model.overlays.last(),
+        Some(Dialog::Form(_)),
         "the form stays for the next record"
     );
 }
@@ -634,8 +632,9 @@ fn the_mouse_selects_opens_and_scrolls() {
         Some("payments-1")
     );
     console.send(mouse(press, 100, 2));
-    assert!(
-        matches!(console.model.overlays.last(), Some(Dialog::Explain(..))),
+    assert_matches!(
+        console.model.overlays.last(),
+        Some(Dialog::Explain(..)),
         "the headline tells why"
     );
 }

@@ -22,6 +22,7 @@ use kafkarium_view::{
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -232,14 +233,14 @@ fn a_message_is_delivered_dropped_and_delayed_by_itself() {
     assert!(later(&fixture.wire("")).iter().all(|state| state.is_in_flight()));
     fixture.execute(&format!("message deliver {id}"));
     fixture.execute("run 1ms");
-    assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Delivered(_)));
+    assert_matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Delivered(_));
     let refused =
         fixture.stage.execute(parse_line(&format!("message drop {id}")).expect("a command"));
     assert!(!refused.is_success(), "it has arrived");
     fixture.pause_on_produce();
     let id = next_message_id(&fixture.wire("produce"));
     fixture.execute(&format!("message drop {id}"));
-    assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Dropped(_, "dropped")));
+    assert_matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Dropped(_, "dropped"));
     // History is repeated with what was done to messages.
     let before: Vec<_> =
         fixture.wire("").messages.iter().map(|message| (message.id, message.state)).collect();
@@ -265,7 +266,7 @@ fn steps_go_from_message_to_message_and_time_stops_at_an_api() {
     let screen = fixture.snapshot(theme(ThemeName::Dark), 160, 45, &[KeyCode::Tab, KeyCode::Down]);
     assert_shows(&screen, &["Time is paused with 1 message in flight.", "stops at Produce"]);
     fixture.execute("step --message produce");
-    assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Delivered(_)));
+    assert_matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Delivered(_));
     fixture.execute("break --off");
     fixture.execute("run 200ms");
     assert!(fixture.wire("produce").messages.iter().filter(|message| message.id > id).count() > 2);

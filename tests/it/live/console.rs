@@ -10,6 +10,7 @@ use kafkarium_view::{
     NetworkMessageState, NetworkMessagesRequest, TailDirection, TailStart, TopicTailRequest,
     ViewRequest,
 };
+use std::assert_matches;
 
 #[test]
 fn the_console_shows_a_kill() {
@@ -19,7 +20,7 @@ fn the_console_shows_a_kill() {
     let id = backend.submit_command("kill 2");
     let reply =
         eventually("the reply", || backend.take_replies().into_iter().find(|reply| reply.id == id));
-    assert!(matches!(reply.outcome, ConsoleCommandOutcome::Done { .. }), "{reply:?}");
+    assert_matches!(reply.outcome, ConsoleCommandOutcome::Done { .. }, "{reply:?}");
     let view = eventually("the kill in the view", || {
         let view = backend.view(&ViewRequest::default());
         let has_controller = view.health.no_controller_since_ms.is_none();
@@ -103,11 +104,9 @@ fn messages_are_recorded_only_while_the_wire_screen_is_open() {
     let records = wait_for(&mut backend, "fetch", &|message| {
         message.summary.contains("record") && arrived(message)
     });
-    assert!(
-        matches!(
-            (&records.from, &records.to),
-            (CapturedMessageEndpoint::Broker(_), CapturedMessageEndpoint::Broker(_))
-        ),
+    assert_matches!(
+        (&records.from, &records.to),
+        (CapturedMessageEndpoint::Broker(_), CapturedMessageEndpoint::Broker(_)),
         "{records:?}"
     );
     // What is sent to a broker that has died never arrives.

@@ -203,7 +203,7 @@ fn word_pairs(text: &str) -> BTreeSet<(String, String)> {
         .map(|phrase| Vec::from_iter(phrase.split(' ').map(trim).filter(|word| !word.is_empty())));
     words
         .flat_map(|words| {
-            Vec::from_iter(words.windows(2).map(|pair| (pair[0].clone(), pair[1].clone())))
+            Vec::from_iter(words.array_windows().map(|[a, b]| (a.clone(), b.clone())))
         })
         .collect()
 }

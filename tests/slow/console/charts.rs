@@ -140,7 +140,7 @@ fn a_lag_that_grows_stays_or_saws_has_its_own_scale() {
         let rising = chart("billing");
         assert!(row_of(&screen, "billing").1.contains("grows"), "{screen}");
         assert!(rising[0] <= '▂' && rising.last() == Some(&'▇'), "{screen}");
-        assert!(chart("abandoned").windows(2).all(|pair| pair[0] == pair[1]), "{screen}");
+        assert!(chart("abandoned").array_windows().all(|[a, b]| a == b), "{screen}");
         assert!(chart("mail").iter().all(|bar| *bar <= '▄'), "{screen}");
     }
 }

@@ -11,6 +11,7 @@ use kafkarium_view::{
     BrokerState, ClientErrorResource, OWN_CLIENT_ID, ProducerSummary, Rate, SubmittedCommandId,
     UNNAMED_CLIENT,
 };
+use std::assert_matches;
 
 /// A console with the load `shop` and the group `billing`, which have run for ten seconds.
 fn busy_console() -> SimulatedConsole {
@@ -287,7 +288,7 @@ fn the_header_begins_with_the_port_of_a_running_broker() {
         let screen = console.text();
         let header = screen.lines().next().expect("a header");
         let first_port = header.find(":909").map(|at| &header[at..at + 5]);
-        assert!(matches!(first_port, None | Some(":9094")), "{header}");
+        assert_matches!(first_port, None | Some(":9094"), "{header}");
     }
 }
 

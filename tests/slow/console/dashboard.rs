@@ -9,6 +9,7 @@ use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::{GroupLagTrend, TimelineEventKind};
+use std::assert_matches;
 
 /// The rows of the small screen that contain a text.
 fn rows_with(sim: &mut SimConsoles, text: &str) -> Vec<String> {
@@ -93,10 +94,7 @@ fn enter_leads_from_each_row_to_its_details() {
         (Screen::Groups, Some("email"))
     );
     let subject = open("Gjjjjjj").model.view_request().explain;
-    assert!(
-        matches!(subject, Some(kafkarium_view::ExplanationSubject::ClientError(_))),
-        "{subject:?}"
-    );
+    assert_matches!(subject, Some(kafkarium_view::ExplanationSubject::ClientError(_)));
 }
 
 #[test]

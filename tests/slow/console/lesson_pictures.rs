@@ -36,7 +36,7 @@ impl Named {
                     ["broker", "controller"].iter().any(|role| word.eq_ignore_ascii_case(role))
                         || (word.chars().count() == 1 && !word.is_ascii())
                 };
-                words.windows(2).any(|pair| is_label(pair[0]) && pair[1] == id.to_string())
+                words.array_windows().any(|[word, next]| is_label(word) && *next == id.to_string())
             }
             Named::PartitionOrGroup(name) => words.contains(&name.as_str()),
         }

@@ -21,6 +21,7 @@ use kafkarium_tui::screenshot::to_text;
 use kafkarium_tui::update::update;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 /// The most common size is first, because a sample takes only that one.
@@ -298,8 +299,9 @@ fn moving_through_a_form_changes_no_value_and_it_runs_the_command_that_it_shows(
     for (size, keys) in sample(SIZES, 3).into_iter().flat_map(|size| FORMS.map(|keys| (size, keys)))
     {
         open(&mut console, size, keys);
-        assert!(
-            matches!(console.model.overlays.last(), Some(Dialog::Form(_))),
+        assert_matches!(
+            console.model.overlays.last(),
+            Some(Dialog::Form(_)),
             "{keys:?}\n{}",
             console.text()
         );

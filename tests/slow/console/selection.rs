@@ -18,6 +18,7 @@ use kafkarium_tui::theme::ColorRole;
 use kafkarium_tui::update::update;
 use kafkarium_view::{BrokerId, ClusterView, ConsoleBackend, ViewRequest};
 use ratatui::buffer::Buffer;
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -568,7 +569,7 @@ fn a_typed_confirmation_ends_with_an_item_that_is_not_selected() {
         pass_time(&mut console);
         console.type_line(&format!(":{typed}"));
         pass_time(&mut console);
-        assert!(matches!(console.model.overlays[..], [Dialog::Confirm(_)]), "{}", console.text());
+        assert_matches!(console.model.overlays[..], [Dialog::Confirm(_)], "{}", console.text());
 
         console.execute(removal);
         pass_time(&mut console);

@@ -10,6 +10,7 @@ use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::{
     CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, SubmittedCommandId,
 };
+use std::assert_matches;
 
 fn small_console() -> SimulatedConsole {
     SimulatedConsole::new(theme(ThemeName::Dark), 80, 24)
@@ -42,10 +43,7 @@ fn a_word_goes_to_the_new_topic_as_a_value() {
         let read = console.stage.execute(
             format!("consume {topic} --from earliest --max 1").parse().expect("a command"),
         );
-        assert!(
-            matches!(&read, Reply::Done { data, .. } if data[0]["value"] == "hello"),
-            "{read:?}"
-        );
+        assert_matches!(&read, Reply::Done { data, .. } if data[0]["value"] == "hello");
     }
 }
 

@@ -17,6 +17,7 @@ use kafkarium_storage::{
 };
 use parking_lot::Mutex;
 use proptest::prelude::*;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -449,7 +450,7 @@ fn eager_options() -> StoreOptions {
 fn busy_options() -> StoreOptions {
     StoreOptions {
         backlog_bytes: u64::MAX,
-        flush_interval: Duration::from_secs(3_600),
+        flush_interval: Duration::from_hours(1),
         ..eager_options()
     }
 }
@@ -590,7 +591,7 @@ fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
     let directory = tempfile::tempdir().expect("a directory");
     let options = StoreOptions {
         flush_bytes: 64 * 1024,
-        flush_interval: Duration::from_secs(3_600),
+        flush_interval: Duration::from_hours(1),
         ..StoreOptions::default()
     };
     let mut rig = StoreHarness::new(Some(directory.path()), options);
@@ -672,7 +673,7 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
     rig.store().write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 1_000) });
     assert!(!rig.store().persist(2, true));
     let note = rig.notes.recv_timeout(TIMEOUT).expect("a note");
-    assert!(matches!(note, StorageThreadEvent::Failed { .. }), "{note:?}");
+    assert_matches!(note, StorageThreadEvent::Failed { .. });
     assert!(control.failure_reason().is_some());
     control.set_disk_full(false);
     assert!(
@@ -689,7 +690,7 @@ fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     let directory = tempfile::tempdir().expect("a directory");
     let options = StoreOptions {
         max_unflushed_bytes: 3_000,
-        flush_interval: Duration::from_secs(60),
+        flush_interval: Duration::from_mins(1),
         ..StoreOptions::default()
     };
     let mut rig = StoreHarness::new(Some(directory.path()), options);

@@ -42,7 +42,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_mins(1);
 /// The broker settings of a check. With them no write with acks=all is lost, and a busy machine
 /// fences no broker.
 const BROKER_SETTINGS: [(&str, &str); 3] = [
@@ -162,9 +162,8 @@ fn scenario_parser(is_offered: fn(Scenario) -> bool) -> impl TypedValueParser<Va
 }
 
 fn parse_wait(text: &str) -> Result<Duration, String> {
-    let is_valid = |duration: &Duration| {
-        (Duration::from_secs(1)..=Duration::from_secs(3_600)).contains(duration)
-    };
+    let is_valid =
+        |duration: &Duration| (Duration::from_secs(1)..=Duration::from_hours(1)).contains(duration);
     Some(parse_duration(text)?)
         .filter(is_valid)
         .ok_or_else(|| "write a time from 1s to 1h".to_owned())

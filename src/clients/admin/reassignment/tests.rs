@@ -21,6 +21,7 @@ use kafkarium_client::{ClientRequestError, DestinationBroker};
 use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -420,10 +421,9 @@ fn a_rejected_move_leaves_no_throttle_and_other_moves_are_reported() {
     assert_eq!(fake.moving(), [0, 2]);
     (0..2).for_each(|_| fake.complete_first_move());
     (0..2).for_each(|_| reassigner = reassigner.poll(&mut fake));
-    assert!(
-        matches!(&reassigner.outcome, Some(ReassignmentOutcome::Failed(reason)) if reason.contains("orders-1")),
-        "{:?}",
-        reassigner.outcome
+    assert_matches!(
+        &reassigner.outcome,
+        Some(ReassignmentOutcome::Failed(reason)) if reason.contains("orders-1")
     );
     assert_eq!((reassigner.progress().done, fake.throttles().len()), (2, 0));
 }

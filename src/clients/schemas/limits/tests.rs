@@ -4,6 +4,7 @@ use crate::registry::{RegisterSchemaRequest, RegistryState};
 use crate::{Json, ParsedSchema, RawSchema, SchemaCompatibilityOptions, SchemaType};
 use proptest::prelude::*;
 use proptest::sample::Index;
+use std::assert_matches;
 use std::sync::Arc;
 
 fn raw(kind: SchemaType, schema: &str) -> RawSchema {
@@ -42,7 +43,7 @@ fn register(kind: SchemaType, schema: &str) -> Result<(), String> {
         .and_then(|request| RegistryState::default().plan_register("a", request))
         .map(drop)
         .map_err(|error| {
-            assert!(matches!(error.code, 413 | 42201), "{}", error.code);
+            assert_matches!(error.code, 413 | 42201);
             error.message
         })
 }

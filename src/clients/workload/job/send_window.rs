@@ -76,10 +76,9 @@ impl SendWindow {
 
     /// Removes the records before the oldest one without a result, and adapts to their latency.
     pub(super) fn advance(&mut self, now_ms: u64, oldest_pending: Option<u64>) {
-        while let Some(&segment) = self.segments.front()
-            && oldest_pending.is_none_or(|oldest| segment.last_record < oldest)
-        {
-            self.segments.pop_front();
+        while let Some(segment) = self.segments.pop_front_if(|segment| {
+            oldest_pending.is_none_or(|oldest| segment.last_record < oldest)
+        }) {
             self.used -= segment.bytes;
 
             let latency_ms = now_ms - segment.sent_at_ms;

@@ -21,6 +21,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition, FetchReplyTopic};
 use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::records::BatchBuilder;
+use std::assert_matches;
 
 /// Broker 1, with the topic `orders`. It returns one record of each partition at a time.
 struct Broker {
@@ -564,8 +565,8 @@ fn a_record_for_a_missing_partition_fails_the_job_after_the_others_are_written()
     broker.write(&mut job, 5);
 
     assert_eq!((job.progress().written, job.progress().failed), (1, 1));
-    assert!(matches!(
+    assert_matches!(
         job.outcome(),
         Some(JobOutcome::Incomplete { cause: JobFailure::Delivery(_), .. })
-    ));
+    );
 }

@@ -149,10 +149,9 @@ fn find_last_records(store: &dyn LogReader, log: &StoreLogSummary) -> Option<i64
                 last.push_back((header.base_offset, records));
                 count += records;
             }
-            while let Some((_, oldest)) = last.front().copied()
-                && count - oldest >= RECORDS_MAX
+            while let Some((_, oldest)) =
+                last.pop_front_if(|(_, oldest)| count - *oldest >= RECORDS_MAX)
             {
-                last.pop_front();
                 count -= oldest;
             }
             ControlFlow::Continue(())

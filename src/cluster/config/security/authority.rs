@@ -177,6 +177,7 @@ mod tests {
     use rustls::pki_types::ServerName;
     use rustls::sign::{CertifiedKey, SingleCertAndKey};
     use rustls::{ClientConfig, ClientConnection, Error, ServerConnection};
+    use std::assert_matches;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
     use std::sync::Arc;
@@ -261,16 +262,13 @@ mod tests {
                 Err(Error::InvalidCertificate(reason)) => reason,
                 other => panic!("{other:?}"),
             };
-        assert!(matches!(
+        assert_matches!(
             error_of(&authority, "elsewhere"),
             CertificateError::NotValidForNameContext { .. }
-        ));
+        );
         assert_eq!(error_of(&CertAuthority::new(), "localhost"), CertificateError::UnknownIssuer);
         resolver.reissue(CertExpiryStatus::Expired);
-        assert!(matches!(
-            error_of(&authority, "localhost"),
-            CertificateError::ExpiredContext { .. }
-        ));
+        assert_matches!(error_of(&authority, "localhost"), CertificateError::ExpiredContext { .. });
         resolver.reissue(CertExpiryStatus::Valid);
         assert_eq!(handshake(&authority, &resolver, "localhost", None), Ok(None));
     }

@@ -316,8 +316,9 @@ fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Resu
     }
 
     // Ports that follow each other need no list.
-    for listener in
-        fixed.iter_mut().filter(|one| one.ports.windows(2).all(|pair| pair[0] + 1 == pair[1]))
+    for listener in fixed
+        .iter_mut()
+        .filter(|one| one.ports.array_windows().all(|[port, next]| port + 1 == *next))
     {
         listener.ports.clear();
     }

@@ -9,6 +9,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_view::LocalProcess;
 use kafkarium_view::accounts::{ConnectionLoss, LoadAccounts, LostOffsets, ProducerAccount};
 use kafkarium_view::ledger::LedgerReport;
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 /// A host whose wall clock is the cluster's.
@@ -126,7 +127,7 @@ fn two_programs_with_a_default_client_id_have_their_own_records_and_losses() {
     assert_eq!(counts("rdkafka"), None);
 
     host.lose(99, 1);
-    assert!(matches!(host.account("careful.py").expect("it stays").lost, Count::AtLeast(0, _)));
+    assert_matches!(host.account("careful.py").expect("it stays").lost, Count::AtLeast(0, _));
 }
 
 #[test]
@@ -179,7 +180,7 @@ fn beyond_the_limit_only_the_sums_that_lack_an_account_are_lower_bounds() {
     host.apply(1, &later[..1]);
     host.write(1, "early", 1);
     host.write(0, "late", 1);
-    assert!(matches!(host.acked("early"), Some(Count::AtLeast(10, _))));
+    assert_matches!(host.acked("early"), Some(Count::AtLeast(10, _)));
     assert_eq!(host.acked("late"), Some(Count::Exact(10)));
 
     host.apply(1, &later);

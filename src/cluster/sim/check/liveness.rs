@@ -234,7 +234,7 @@ fn find_partition_blocker(
         let end =
             |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map(|log| log.end_offset);
         let ends: Vec<Option<i64>> = live.iter().map(end).collect();
-        if ends.windows(2).any(|pair| pair[0] != pair[1]) {
+        if ends.array_windows().any(|[a, b]| a != b) {
             let ends = list_or_none(ends.into_iter().map(list_or_none));
             let what = format!("the replicas of {name} end at different offsets: {ends}");
             return Some(blocker(what));

@@ -240,8 +240,9 @@ impl SimConnectionPool {
         }
 
         let mut ready = Vec::new();
-        while connection.in_flight.front().is_some_and(|(_, response)| response.is_some()) {
-            let (call, response) = connection.in_flight.pop_front().expect("just seen");
+        while let Some((call, response)) =
+            connection.in_flight.pop_front_if(|(_, response)| response.is_some())
+        {
             self.deadlines.remove(&call);
             ready.extend(response.map(|response| (call, response)));
         }

@@ -18,7 +18,7 @@ use std::time::Duration;
 /// A key runs this long. The `Space` after it is meant to start the clock, and not to end that.
 const RUN_OF_KEY: Duration = Duration::from_secs(1);
 /// The most virtual time that `run until` takes.
-pub(super) const RUN_UNTIL_MAX: Duration = Duration::from_secs(60);
+pub(super) const RUN_UNTIL_MAX: Duration = Duration::from_mins(1);
 
 /// Whether a user can end a command before its time is up.
 pub(crate) fn can_be_ended(command: &Command) -> bool {

@@ -34,11 +34,11 @@ const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r11");
 /// The longest link, in bytes.
 const BYTES_MAX: usize = 16 << 10;
 /// The latest moment of a link, and the longest time of a command in it.
-const TIME_MAX: Duration = Duration::from_secs(3_600);
+const TIME_MAX: Duration = Duration::from_hours(1);
 /// The most bytes that the `produce` commands of a link write. The simulator keeps them in memory.
 const PRODUCED_BYTES_MAX: u128 = 128 << 20;
 /// A load that still runs at the end of a link counts for this much longer.
-const LOAD_OVERRUN: Duration = Duration::from_secs(60);
+const LOAD_OVERRUN: Duration = Duration::from_mins(1);
 /// What a record takes besides its value, in bytes.
 const RECORD_OVERHEAD_BYTES: u128 = 100;
 const PAGES: RangeInclusive<u64> = 1..=1_000;

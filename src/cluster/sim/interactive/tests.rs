@@ -2,6 +2,7 @@
 
 use super::*;
 use kafkarium_view::TailStart;
+use std::assert_matches;
 
 fn loaded_sim(seed: u64) -> InteractiveSim {
     let mut sim = InteractiveSim::new(SimRun::interactive(seed, 3), seed);
@@ -130,10 +131,10 @@ fn stepping_and_rewinding_return_to_the_same_state() {
     assert_eq!(position(&sim), there);
     assert!(execute_line(&mut sim, "rewind 2s").is_success());
     assert!(position(&sim).0 < there.0 - 1_900);
-    assert!(matches!(
+    assert_matches!(
         sim.view(&ViewRequest::default()).clock,
         ViewTimeMode::Rewound { behind_ms: 1_900.. }
-    ));
+    );
     assert!(execute_line(&mut sim, "rewind --end").is_success());
     assert_eq!(position(&sim), there);
     assert!(

@@ -14,6 +14,7 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::messages::to_str_bytes;
+use std::assert_matches;
 use uuid::Uuid;
 
 const TOPIC_AUTH_FAILED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
@@ -296,5 +297,5 @@ fn records_for_an_unknown_id_do_not_reach_the_handler() {
         refused.responses[0].partition_responses[0].error_code,
         ErrorCode::UnknownTopicId.code()
     );
-    assert!(matches!(request, Request::Produce(rest) if rest.topic_data.is_empty()));
+    assert_matches!(request, Request::Produce(rest) if rest.topic_data.is_empty());
 }

@@ -19,6 +19,7 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, TopicId};
+use std::assert_matches;
 use uuid::Uuid;
 
 const SELF: BrokerId = BrokerId(1);
@@ -155,9 +156,7 @@ fn a_repeated_resource_is_described_once() {
         || DescribeConfigsResource::default().with_resource_type(4).with_resource_name("1".into());
     let request = DescribeConfigsRequest::default().with_resources(vec![itself(), itself()]);
     let described = handle(4, &request);
-    assert!(
-        matches!(described, Response::DescribeConfigs(response) if response.results.len() == 1)
-    );
+    assert_matches!(described, Response::DescribeConfigs(response) if response.results.len() == 1);
     assert_eq!(
         describe(4, "01", None).error_code,
         ErrorCode::InvalidRequest.code(),

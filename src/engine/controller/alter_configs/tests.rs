@@ -14,6 +14,7 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use std::assert_matches;
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;
@@ -244,10 +245,10 @@ fn a_new_min_isr_clears_the_elr_before_it_applies() {
         ErrorCode::None
     );
     assert!(cluster.partition_state(partition).elr.is_empty());
-    assert!(matches!(
+    assert_matches!(
         &cluster.last_decision.records[..],
         [MetadataRecord::PartitionChange { .. }, MetadataRecord::Config { .. }]
-    ));
+    );
 }
 
 #[test]

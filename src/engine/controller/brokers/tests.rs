@@ -14,6 +14,7 @@ use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_protocol::peer::{
     BrokerHeartbeatRequest, DamagedReplicas, PeerResponse, RegisterBrokerRequest,
 };
+use std::assert_matches;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
@@ -22,7 +23,7 @@ fn a_registration_is_fenced_and_its_epoch_is_its_records_offset() {
     let mut cluster = ControllerHarness::new(3);
     let response = cluster.register_broker(1, -1);
     assert_eq!(response.broker_epoch, cluster.end_offset() - 1);
-    assert!(matches!(cluster.log.last(), Some(MetadataRecord::RegisterBroker { .. })));
+    assert_matches!(cluster.log.last(), Some(MetadataRecord::RegisterBroker { .. }));
     assert!(cluster.image().brokers[&BrokerId(1)].fenced);
 }
 

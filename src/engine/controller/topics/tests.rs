@@ -21,6 +21,7 @@ use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::{is_valid_name, validate_name};
+use std::assert_matches;
 use uuid::Uuid;
 
 fn name(text: &str) -> TopicName {
@@ -357,7 +358,7 @@ fn topics_are_deleted_by_name_and_by_id() {
     let errors = delete(&mut cluster, 5, DeleteTopicsRequest::default().with_topic_names(names));
     assert_eq!(errors, [ErrorCode::None, ErrorCode::UnknownTopicOrPartition]);
     assert!(cluster.image().topics.is_empty());
-    assert!(matches!(&cluster.last_decision.records[..], [MetadataRecord::RemoveTopic { .. }]));
+    assert_matches!(&cluster.last_decision.records[..], [MetadataRecord::RemoveTopic { .. }]);
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(crate) fn assign(
     partitions: &PartitionSet,
 ) -> BTreeMap<Arc<str>, PartitionSet> {
     let mut assigned: Vec<BTreeSet<TopicIdPartition>> = vec![BTreeSet::new(); members.len()];
-    let is_uniform = members.windows(2).all(|pair| pair[0].topics == pair[1].topics);
+    let is_uniform = members.array_windows().all(|[a, b]| a.topics == b.topics);
     // With different subscriptions, each topic is shared separately.
     let sets: Vec<Vec<TopicIdPartition>> = if is_uniform {
         vec![iter_partitions(partitions).collect()]

@@ -6,6 +6,7 @@ use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
+use std::assert_matches;
 
 fn error_code(response: &m::JoinGroupResponse) -> ErrorCode {
     ErrorCode::from_code(response.error_code)
@@ -184,7 +185,7 @@ fn members_that_time_out_or_do_not_rejoin_in_time_are_removed() {
     for _ in 0..3 {
         cluster.advance(1_400);
         let state = cluster.heartbeat(&a, 1);
-        assert!(matches!(state, ErrorCode::None | ErrorCode::RebalanceInProgress));
+        assert_matches!(state, ErrorCode::None | ErrorCode::RebalanceInProgress);
     }
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::RebalanceInProgress);
     assert_eq!(cluster.heartbeat(&b, 1), ErrorCode::UnknownMemberId);

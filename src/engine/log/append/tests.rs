@@ -8,6 +8,7 @@ use crate::log::testing::{
 };
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::records::BatchBuilder;
+use std::assert_matches;
 
 /// A batch with a header that no builder makes, sealed so that its CRC is right.
 fn edit_header(batch: Batch, edit: impl FnOnce(&mut BatchHeader)) -> Batch {
@@ -51,10 +52,7 @@ fn a_leader_assigns_offsets_stamps_its_epoch_and_copies_nothing() {
             Effect::Emit(event) => Some(event.kind),
             _ => None,
         });
-    assert!(
-        matches!(reported, Some(EventKind::Appended { leader_epoch: 5, first: 3, last: 4, .. })),
-        "{reported:?}"
-    );
+    assert_matches!(reported, Some(EventKind::Appended { leader_epoch: 5, first: 3, last: 4, .. }));
 }
 
 #[test]
@@ -276,11 +274,11 @@ fn the_metadata_log_is_synced_and_has_no_limit_of_size() {
     });
     fixture.harness.take_effects();
     fixture.append_internal(1, vec![plain_batch(3)]).expect("appended");
-    assert!(matches!(fixture.harness.take_effects()[0], Effect::Persist { sync: true, .. }));
+    assert_matches!(fixture.harness.take_effects()[0], Effect::Persist { sync: true, .. });
     let mut other = TestLog::new();
     other.harness.take_effects();
     other.append_plain(1, 1);
-    assert!(matches!(other.harness.take_effects()[0], Effect::Persist { sync: false, .. }));
+    assert_matches!(other.harness.take_effects()[0], Effect::Persist { sync: false, .. });
     assert_eq!(other.log.id(), LOG);
 }
 

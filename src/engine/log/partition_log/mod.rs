@@ -421,10 +421,7 @@ impl PartitionLog {
     /// [`PartitionLog::persisted_end`] changed.
     pub(crate) fn on_persisted(&mut self, seq: u64) -> bool {
         let before = self.persisted_end;
-        while let Some(&write) = self.pending_writes.front()
-            && write.seq <= seq
-        {
-            self.pending_writes.pop_front();
+        while let Some(write) = self.pending_writes.pop_front_if(|write| write.seq <= seq) {
             self.persisted_end = self.persisted_end.max(write.end_offset);
         }
         self.persisted_end != before

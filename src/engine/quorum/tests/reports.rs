@@ -7,6 +7,7 @@ use crate::observe::{QuorumNodeStatus, QuorumRole};
 use crate::quorum::{PendingQuorumRequestKind, VoteRejection};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_protocol::peer::{PeerRequest, VoteRequest};
+use std::assert_matches;
 use uuid::Uuid;
 
 fn snapshot(world: &World, broker: BrokerId) -> QuorumNodeStatus {
@@ -96,7 +97,7 @@ fn a_leader_reports_appended_records_and_others_committed_ones() {
     let (mut world, leader, others) = world_with_leader();
     let first =
         snapshot(&world, leader).recent_records.first().cloned().expect("it wrote that it leads");
-    assert!(matches!(*first.record, MetadataRecord::LeaderChange { .. }));
+    assert_matches!(*first.record, MetadataRecord::LeaderChange { .. });
     world.isolate(leader);
     assert!(world.write(leader));
     let last = |world: &World, id| {

@@ -9,6 +9,7 @@ use kafkarium_protocol::peer::{
     BeginQuorumEpochRequest, FetchSnapshotRequest, PeerRequest, PeerResponse, QuorumFetchRequest,
     SnapshotId, VoteRequest,
 };
+use std::assert_matches;
 use uuid::Uuid;
 
 const SECOND: u64 = 1_000;
@@ -476,10 +477,7 @@ fn a_stopped_voter_is_removed_and_added_again_after_its_restart() {
     world.start(stopped);
     world.run_until(3 * SECOND, "it votes again", |world| world.quorum(stopped).is_voter());
     let add = world.step(leader, |process, cx| process.quorum.add_voter(cx, left, directory));
-    assert!(
-        matches!(add, Err(VoterChangeError::NoChange | VoterChangeError::NotCommitted)),
-        "{add:?}"
-    );
+    assert_matches!(add, Err(VoterChangeError::NoChange | VoterChangeError::NotCommitted));
 }
 
 #[test]
@@ -543,15 +541,17 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
     assert_eq!(vote_error(3, None, epoch), ErrorCode::None);
     let begin = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: epoch - 1, leader });
     let reply = world.request_as_peer(follower, leader, begin);
-    assert!(
-        matches!(reply, Some(PeerResponse::BeginQuorumEpoch(r)) if r.error == ErrorCode::FencedLeaderEpoch)
+    assert_matches!(
+        reply,
+        Some(PeerResponse::BeginQuorumEpoch(r)) if r.error == ErrorCode::FencedLeaderEpoch
     );
     let snapshot = SnapshotId { end_offset: 1, epoch };
     let request =
         FetchSnapshotRequest { epoch, replica: follower, snapshot, position: 0, max_bytes: 9 };
     let reply = world.request_as_peer(leader, follower, PeerRequest::FetchSnapshot(request));
-    assert!(
-        matches!(reply, Some(PeerResponse::FetchSnapshot(r)) if r.error == ErrorCode::SnapshotNotFound)
+    assert_matches!(
+        reply,
+        Some(PeerResponse::FetchSnapshot(r)) if r.error == ErrorCode::SnapshotNotFound
     );
     assert_eq!(world.quorum(follower).epoch(), epoch, "none of these requests changed a role");
 }
@@ -574,8 +574,9 @@ fn a_follower_with_an_active_leader_rejects_pre_votes() {
     };
     for voter in [follower, leader] {
         let response = world.request_as_peer(voter, requester, PeerRequest::Vote(request.clone()));
-        assert!(
-            matches!(response, Some(PeerResponse::Vote(r)) if !r.vote_granted && r.leader == Some(leader))
+        assert_matches!(
+            response,
+            Some(PeerResponse::Vote(r)) if !r.vote_granted && r.leader == Some(leader)
         );
     }
     world.kill(leader);
@@ -583,5 +584,5 @@ fn a_follower_with_an_active_leader_rejects_pre_votes() {
         world.role(follower) == QuorumRole::Prospective
     });
     let response = world.request_as_peer(follower, requester, PeerRequest::Vote(request));
-    assert!(matches!(response, Some(PeerResponse::Vote(r)) if r.vote_granted));
+    assert_matches!(response, Some(PeerResponse::Vote(r)) if r.vote_granted);
 }

@@ -342,7 +342,8 @@ impl ShareInFlightRecords {
         });
 
         // Everything is checked before anything changes.
-        if runs.windows(2).any(|pair| pair[1].0 <= pair[0].1 && pair[0].2 != RENEW) {
+        if runs.array_windows().any(|[(_, last, kind), (next, ..)]| next <= last && *kind != RENEW)
+        {
             return Err(ErrorCode::InvalidRecordState);
         }
         let is_owned = |range: &ShareInFlightRange| matches!(&range.state, InFlightState::Acquired(lock) if *lock.member == *member);
@@ -498,7 +499,7 @@ pub(crate) fn parse_acks(
     acks: &[AcknowledgementBatch],
     may_renew: bool,
 ) -> Result<Vec<(i64, i64, i8)>, ErrorCode> {
-    if acks.windows(2).any(|pair| pair[1].first < pair[0].last) {
+    if acks.array_windows().any(|[ack, next]| next.first < ack.last) {
         return Err(ErrorCode::InvalidRequest);
     }
     let mut runs = Vec::new();

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::group;
+use std::assert_matches;
 
 const GROUP: &str = "invoices";
 
@@ -171,8 +172,9 @@ fn a_stable_offset_fetch_never_returns_an_old_offset_while_a_transaction_ends() 
         world.persist_budget = Some(writes);
         world.send_to(1, 5, Request::EndTxn(end));
         let found = world.fetch_offset(true);
-        assert!(
-            matches!(found, Ok(5) | Err(ErrorCode::UnstableOffsetCommit)),
+        assert_matches!(
+            found,
+            Ok(5) | Err(ErrorCode::UnstableOffsetCommit),
             "{writes} writes: {found:?}"
         );
         outcomes.insert(found.is_ok());

@@ -12,6 +12,7 @@ use kafka_protocol::messages::{MetadataResponse, OffsetForLeaderEpochResponse};
 use kafkarium_protocol::fetch::FetchReplyTopic;
 use kafkarium_protocol::ids::{CurrentLeaderHint, TopicId};
 use kafkarium_protocol::records::BatchBuilder;
+use std::assert_matches;
 
 fn partition() -> TopicPartition {
     TopicPartition::new("t", 0)
@@ -164,7 +165,7 @@ fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
     let later_ms = 100 + RETRY_BACKOFF_MS;
     let mut calls = consumer.poll(later_ms).requests;
     assert_eq!(calls.len(), 2, "a metadata request and a validation: {calls:?}");
-    assert!(matches!(calls.remove(1).request, Request::Metadata(_)));
+    assert_matches!(calls.remove(1).request, Request::Metadata(_));
     consumer.on_result(
         later_ms,
         calls[0].id,

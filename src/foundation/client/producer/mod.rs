@@ -459,8 +459,9 @@ impl Producer {
                 DeliveryError::TimedOut(None),
             )
         };
-        while self.unrouted.front().is_some_and(|(_, queued)| now_ms >= queued.deadline_ms) {
-            let (_, queued) = self.unrouted.pop_front().expect("just seen");
+        while let Some((_, queued)) =
+            self.unrouted.pop_front_if(|(_, queued)| now_ms >= queued.deadline_ms)
+        {
             self.deliveries.push(timed_out(queued, None));
         }
 
@@ -475,8 +476,8 @@ impl Producer {
                 may_have_sequence_gap |= queue.producer == self.producer;
                 queue.select_oldest_retry();
             }
-            while queue.open.front().is_some_and(|queued| now_ms >= queued.deadline_ms) {
-                let queued = queue.open.pop_front().expect("just seen");
+            while let Some(queued) = queue.open.pop_front_if(|queued| now_ms >= queued.deadline_ms)
+            {
                 self.deliveries.push(timed_out(queued, Some(partition)));
             }
         }
@@ -632,12 +633,11 @@ impl Producer {
             let mut payload_bytes = 0;
             let mut last_deadline_ms = 0;
             let limit = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
-            while let Some(next) = queue.open.front()
-                && (records.is_empty()
-                    || builder.uncompressed_size() + next.record.estimated_size() <= limit)
-            {
-                let QueuedRecord { number, record, deadline_ms } =
-                    queue.open.pop_front().expect("just seen");
+            while let Some(next) = queue.open.pop_front_if(|next| {
+                records.is_empty()
+                    || builder.uncompressed_size() + next.record.estimated_size() <= limit
+            }) {
+                let QueuedRecord { number, record, deadline_ms } = next;
                 builder.push(
                     record.timestamp_ms,
                     record.key.as_deref(),

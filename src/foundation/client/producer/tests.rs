@@ -10,6 +10,7 @@ use kafka_protocol::messages::produce_response::{PartitionProduceResponse, Topic
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId, InitProducerIdResponse, MetadataResponse, ProduceResponse, ProducerId,
 };
+use std::assert_matches;
 
 fn send(producer: &mut Producer, now_ms: u64) {
     let record = ProducerRecord {
@@ -293,7 +294,7 @@ fn without_a_leader_metadata_is_requested_at_intervals() {
     while now_ms < 1_010 {
         let output = producer.poll(now_ms);
         for call in output.requests {
-            assert!(matches!(call.request, Request::Metadata(_)), "{call:?}");
+            assert_matches!(call.request, Request::Metadata(_), "{call:?}");
             request += 1;
             respond(&mut producer, now_ms, &call, metadata(-1));
         }

@@ -166,6 +166,7 @@ mod tests {
     use super::*;
     use crate::records::{BatchBuilder, decode};
     use bytes::Bytes;
+    use std::assert_matches;
 
     fn summaries(batch: &Batch) -> Result<Vec<ValidatedRecordSummary>, BatchBodyError> {
         let mut all = Vec::new();
@@ -225,10 +226,10 @@ mod tests {
             );
         }
         let short = BatchHeader { record_count: 2, ..good.header };
-        assert!(matches!(
+        assert_matches!(
             summaries(&Batch::from_parts(short, good.body().clone())),
             Err(BatchBodyError::TrailingBytes(_))
-        ));
+        );
         // Length, attributes, time, offset, key, value, headers.
         assert_eq!(summaries(&raw_batch(&[12, 0, 0, 0, 1, 1, 0], 5)).expect("readable").len(), 1);
         let odd: &[(&str, &[u8])] = &[

@@ -258,7 +258,7 @@ impl<'a> Diagnosis<'a> {
             .chain(interruptions)
             .chain(self.evidence.scenarios.last().map(|it| it.end_ms))
             .collect();
-        times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
+        times.array_windows().map(|[earlier, later]| later - earlier).max().unwrap_or(0)
     }
 
     /// Reports a service that has run long enough for a commit, and has made none.

@@ -206,7 +206,10 @@ mod tests {
                 let layout = layout(frame, replicas, replicas - 1, has_truncation);
                 let context = format!("{columns}x{rows} {replicas} {layout:?}");
                 assert!(
-                    layout.tracks.windows(2).all(|pair| pair[0].y + pair[0].height <= pair[1].y),
+                    layout
+                        .tracks
+                        .array_windows()
+                        .all(|[upper, lower]| upper.y + upper.height <= lower.y),
                     "{context}"
                 );
                 assert_eq!(

@@ -131,8 +131,7 @@ impl<'a> RecordPart<'a> {
 
 /// The whole characters in the first bytes of a text.
 fn start_of(text: &str, bytes_max: usize) -> &str {
-    let end = (0..=bytes_max.min(text.len())).rfind(|end| text.is_char_boundary(*end));
-    &text[..end.unwrap_or(0)]
+    &text[..text.floor_char_boundary(bytes_max)]
 }
 
 /// What Kafka Connect's JSON converter writes with `schemas.enable`.

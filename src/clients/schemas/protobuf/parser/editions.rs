@@ -123,9 +123,9 @@ pub(in super::super) fn features(options: &[UninterpretedOption]) -> Vec<(String
                 let tokens: Vec<&str> = tokens.filter(|token| !token.is_empty()).collect();
                 // Other pairs belong to the features of a language, or to comments.
                 let pairs = tokens
-                    .windows(2)
-                    .filter(|pair| FEATURES.iter().any(|(name, _)| *name == pair[0]));
-                found.extend(pairs.map(|pair| (pair[0].to_owned(), pair[1].to_owned())));
+                    .array_windows()
+                    .filter(|[word, _]| FEATURES.iter().any(|(name, _)| name == word));
+                found.extend(pairs.map(|&[name, value]| (name.to_owned(), value.to_owned())));
             }
             (_, Some(name)) if !name.is_extension => {
                 found.push((name.name_part.clone(), option.identifier_value().to_owned()));

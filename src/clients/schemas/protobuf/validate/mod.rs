@@ -94,7 +94,7 @@ fn is_message_set(message: &MessageDescriptor) -> bool {
 fn ranges_overlap(ranges: impl Iterator<Item = (i32, i32)>) -> bool {
     let mut ranges: Vec<(i32, i32)> = ranges.collect();
     ranges.sort_unstable();
-    ranges.windows(2).any(|pair| pair[1].0 <= pair[0].1)
+    ranges.array_windows().any(|[(_, end), (next_start, _)]| next_start <= end)
 }
 
 fn check_reserved_names<'a>(

@@ -7,6 +7,7 @@ use crate::observation::recorder::{
 };
 use kafkarium_faults::{FaultCategory, FaultId};
 use kafkarium_view::{ChartSubject, GroupsViewParameters, OwnClient, TimeColumns};
+use std::assert_matches;
 
 /// A cluster whose observer is recorded after every round.
 struct RecordedHost {
@@ -383,8 +384,9 @@ fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason
     let refused =
         |bytes: &[u8]| ClusterStateRecording::from_reader(bytes).expect_err("it cannot be shown");
     for end in [1, 7, 8, 9, 60, file.len() / 2, file.len() - 1] {
-        assert!(
-            matches!(refused(&file[..end]), RecordingFileError::Truncated),
+        assert_matches!(
+            refused(&file[..end]),
+            RecordingFileError::Truncated,
             "{end}: {}",
             refused(&file[..end])
         );
@@ -400,19 +402,20 @@ fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason
             "a bit of byte {index} is another one"
         );
     }
-    assert!(matches!(refused(&[&file[..], b"more"].concat()), RecordingFileError::Damaged(_)));
+    assert_matches!(refused(&[&file[..], b"more"].concat()), RecordingFileError::Damaged(_));
     let mut zeroed = file.clone();
     zeroed[7] = 0;
     assert_eq!(refused(&zeroed).to_string(), "it is damaged: format 0 does not exist");
     let mut newer = file.clone();
     newer[7] = VERSION + 1;
-    assert!(
-        matches!(refused(&newer), RecordingFileError::NewerFormat(version) if version == VERSION + 1)
+    assert_matches!(
+        refused(&newer),
+        RecordingFileError::NewerFormat(version) if version == VERSION + 1
     );
     let as_text = String::from_utf8_lossy(&file).replace("\r\n", "\n");
-    assert!(matches!(refused(as_text.as_bytes()), RecordingFileError::Damaged(_)));
+    assert_matches!(refused(as_text.as_bytes()), RecordingFileError::Damaged(_));
     for other in [&b""[..], b"{", b"{\"version\": 3, \"width\": 80}", &[0; 4_096]] {
-        assert!(matches!(refused(other), RecordingFileError::NotARecording), "{other:?}");
+        assert_matches!(refused(other), RecordingFileError::NotARecording, "{other:?}");
     }
 }
 

@@ -275,8 +275,7 @@ impl SimDisk {
     /// Everything up to a step is synced: it survives a power loss.
     pub(crate) fn sync_up_to(&mut self, seq: u64) {
         self.persist_up_to(seq);
-        while self.unsynced.front().is_some_and(|(step, _)| *step <= seq) {
-            let (_, op) = self.unsynced.pop_front().expect("just seen");
+        while let Some((_, op)) = self.unsynced.pop_front_if(|(step, _)| *step <= seq) {
             self.synced.apply(&op);
             self.last_synced = match op {
                 StorageOp::Append { log, batch } if log != LogId::METADATA => {

@@ -22,7 +22,7 @@ pub(crate) fn assign_partitions(
     match assignor {
         ServerSideAssignor::Range => assign_range(members, counts),
         ServerSideAssignor::Uniform
-            if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) =>
+            if members.array_windows().all(|[a, b]| a.topics == b.topics) =>
         {
             assign_uniform_homogeneous(members, counts)
         }

@@ -2,6 +2,7 @@
 
 use super::*;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
@@ -44,7 +45,7 @@ impl ScriptedMember {
         let call = self.take_request("a heartbeat", |request| {
             matches!(request, Request::ConsumerGroupHeartbeat(_))
         });
-        assert!(matches!(call.to, DestinationBroker::Coordinator(_)));
+        assert_matches!(call.to, DestinationBroker::Coordinator(_));
         self.respond(
             &call,
             Response::ConsumerGroupHeartbeat(response.with_heartbeat_interval_ms(500)),

@@ -10,6 +10,7 @@ use kafkarium_command::predicate::Count;
 use kafkarium_observer::accounts::AccountReader;
 use kafkarium_view::accounts::{LoadAccounts, ProducerAccount, UnknownLatency};
 use kafkarium_view::{ExplanationSubject, ViewRequest, ViewTimeMode};
+use std::assert_matches;
 
 /// Brokers 1 to 3 have the faults. The load `apart` writes only to broker 4.
 const SETUP: &str = "topic create pay --assignment 1:2:3,2:3:1 --config min.insync.replicas=2
@@ -151,7 +152,7 @@ fn a_load_that_ends_in_an_outage_has_failed_records_and_keeps_its_account() {
     let mut timeline = start(1);
     run_script_in(&mut timeline, "kill 4\npass 2s");
     let waiting = account(&mut timeline, "apart");
-    assert!(matches!(waiting.lost, Count::AtLeast(0, _)), "its partition has no leader");
+    assert_matches!(waiting.lost, Count::AtLeast(0, _), "its partition has no leader");
     assert_eq!(waiting.failed, Count::Exact(0));
     let steps = explain(&mut timeline, ExplanationSubject::Application("apart".into()));
     assert!(

@@ -15,6 +15,7 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::{ClusterReportScope, FailoverCounts};
 use serde_json::{Value, json};
+use std::assert_matches;
 
 pub(super) const DEDICATED: NodeCounts = NodeCounts { brokers: 3, dedicated_controllers: 1 };
 const COMBINED: NodeCounts = NodeCounts { brokers: 3, dedicated_controllers: 0 };
@@ -314,10 +315,7 @@ fn a_new_topic_that_cannot_lose_a_broker_says_so() {
     for options in ["--replicas 3", "--replicas 1", "--replicas 2 --set min.insync.replicas=1"] {
         let reply =
             timeline.execute(parse_line(&format!("topic create t {options}")).expect("a command"));
-        assert!(
-            matches!(&reply, Reply::Done { text, .. } if !text.contains("refuses")),
-            "{reply:?}"
-        );
+        assert_matches!(&reply, Reply::Done { text, .. } if !text.contains("refuses"));
         run_script_in(&mut timeline, "topic delete t");
     }
 }

@@ -157,8 +157,9 @@ fn find_contradiction(load: &LoadHistory, outages: &[Range<u64>]) -> Option<Stri
         }
     }
 
-    for pair in load.ack_times.windows(2).filter(|pair| pair[1] - pair[0] > GAP_MS) {
-        let gap = pair[0]..pair[1];
+    for &[start, end] in load.ack_times.array_windows().filter(|[start, end]| end - start > GAP_MS)
+    {
+        let gap = start..end;
         let overlap_ms =
             |other: &Range<u64>| other.end.min(gap.end).saturating_sub(other.start.max(gap.start));
         let outage_ms: u64 = outages.iter().chain(&load.unobserved).map(overlap_ms).sum();

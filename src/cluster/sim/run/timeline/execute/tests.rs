@@ -589,7 +589,7 @@ fn aligned_timers_split_the_vote() {
             _ => None,
         });
         let candidate_epochs: Vec<i32> = candidate_epochs.collect();
-        candidate_epochs.windows(2).filter(|pair| pair[0] == pair[1]).count()
+        candidate_epochs.array_windows().filter(|[a, b]| a == b).count()
     };
     let seeds = 1..=10;
     let aligned = seeds.clone().filter(|seed| split_votes(*seed, true) > 0).count();

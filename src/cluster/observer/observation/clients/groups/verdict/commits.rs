@@ -408,8 +408,8 @@ impl CommitHistory {
         // A quiet topic makes gaps longer, and work in batches makes them shorter.
         let gaps = self
             .commits
-            .windows(2)
-            .filter_map(|pair| Some(pair[0]?.at_ms.saturating_sub(pair[1]?.at_ms)));
+            .array_windows()
+            .filter_map(|&[new, old]| Some(new?.at_ms.saturating_sub(old?.at_ms)));
         Some(gaps.min()?.max(self.longest_wait.0))
     }
 
