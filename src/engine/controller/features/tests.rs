@@ -1,6 +1,6 @@
 //! Features: the levels of a new cluster, and their changes.
 
-use crate::controller::features::{FEATURES, METADATA_VERSION, STREAMS_VERSION};
+use crate::controller::features::{FEATURES, METADATA_VERSION};
 use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
 use crate::controller::record::ConfigResource;
