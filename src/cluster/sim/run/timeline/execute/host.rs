@@ -423,7 +423,14 @@ impl HostTime for SimTimeline {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
         let mut watch = PredicateWatch::new(predicate);
         advance_until(self, within_ms, |world| watch.ends_wait(world));
-        self.world().check_predicate(predicate)
+        let result = self.world().check_predicate(predicate);
+
+        // Partitions are counted in the controller's metadata. The next line may ask a leader,
+        // which holds its high watermark until it knows of a larger ISR too.
+        if result.holds && predicate.partition_problem().is_some() {
+            super::deliver_metadata(self);
+        }
+        result
     }
 
     fn sleep_unless_healed(&mut self, time: Duration, _heals: u64) -> bool {

@@ -134,6 +134,15 @@ fn align_election_timers(timeline: &mut SimTimeline) -> Reply {
     Reply::success(format!("The voters' timers end together in {ALIGNED_AFTER_MS} ms."))
 }
 
+/// Advances time until the running brokers have the newest metadata, if that is on its way.
+fn deliver_metadata(timeline: &mut SimTimeline) {
+    let Some(end) = newest_image(timeline.world()).map(|image| image.end_offset) else { return };
+    advance_until(timeline, IN_FLIGHT_MS, |world| {
+        let mut brokers = running_brokers(world).filter_map(|id| world.nodes[&id].broker.as_ref());
+        brokers.all(|broker| broker.metadata_image().end_offset >= end)
+    });
+}
+
 /// Whether every broker in its first run is unfenced: a live cluster is up before it gets commands.
 fn has_started_up(world: &World) -> bool {
     let first_runs = world

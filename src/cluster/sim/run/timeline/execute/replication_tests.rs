@@ -89,6 +89,25 @@ fn a_command_that_only_looks_does_not_wait_for_a_suspended_follower() {
 }
 
 #[test]
+fn a_wait_for_whole_isrs_ends_when_the_leaders_know_them_too() {
+    let script = "topic create last --assignment 1:2:3 --config min.insync.replicas=2
+        stop 3
+        produce last --count 5 --acks all
+        stop 2
+        powerloss 1 --lose-unsynced
+        start 1
+        wait elr last-0 = 2
+        start killed
+        wait under-replicated = 0 --within 20s
+        expect high-watermark last-0 = 5";
+    for seed in 1..=6 {
+        let racks = Racks::default();
+        let run = SimRun::interactive_with_config(seed, DEDICATED, Timing::Lab, &racks, |_| {});
+        run_script_in(&mut SimTimeline::with_observer(run), script);
+    }
+}
+
+#[test]
 fn each_corrupt_batch_of_an_only_replica_is_a_loss_and_breaks_no_rule() {
     let script = "topic create orders --assignment 1
         produce orders --value one
