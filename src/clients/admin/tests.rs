@@ -396,38 +396,39 @@ fn delete_records_response(results: &[(i32, ErrorCode)]) -> Response {
 
 #[test]
 fn a_topic_that_is_partly_emptied_names_the_emptied_partitions() {
-    let failure = |responses| expect_failure(run_script("topic empty orders", responses).0);
+    let failure = |before: &[Response], responses: Vec<Response>| {
+        expect_failure(run_script("topic empty orders", [before, &responses].concat()).0)
+    };
+    let two_leaders = [orders_metadata(2), offsets(&[(0, 7)]), offsets(&[(1, 9)])];
+    let one_leader = [orders_metadata(1), offsets(&[(0, 7), (1, 9)])];
     let first = delete_records_response(&[(0, ErrorCode::None)]);
     let after_first = "the deletion has stopped after emptying orders-0: nobody answers";
 
-    assert_eq!(failure(vec![orders_metadata(2)]), format!("nobody answers; {UNKNOWN_OUTCOME}"));
+    assert_eq!(failure(&two_leaders, vec![]), format!("nobody answers; {UNKNOWN_OUTCOME}"));
     assert_eq!(
-        failure(vec![orders_metadata(2), first.clone()]),
+        failure(&two_leaders, vec![first.clone()]),
         format!("{after_first}; {UNKNOWN_OUTCOME}")
     );
 
     // The second attempt fails at its first request.
     let moved = delete_records_response(&[(1, ErrorCode::NotLeaderOrFollower)]);
-    assert_eq!(failure(vec![orders_metadata(2), first, moved]), after_first);
+    assert_eq!(failure(&two_leaders, vec![first.clone(), moved]), after_first);
 
     let mixed = delete_records_response(&[(0, ErrorCode::KafkaStorageError), (1, ErrorCode::None)]);
     assert_eq!(
-        failure(vec![orders_metadata(1), mixed]),
+        failure(&one_leader, vec![mixed]),
         "the deletion has stopped after emptying orders-1: orders-0: KAFKA_STORAGE_ERROR"
     );
 
-    // The leader has deleted the records, and has waited in vain for a follower.
+    // The leader has waited in vain for a follower. The retry has the offset of the first attempt.
     let timed_out =
         delete_records_response(&[(0, ErrorCode::RequestTimedOut), (1, ErrorCode::None)]);
-    let responses = vec![
-        orders_metadata(1),
-        timed_out,
-        orders_metadata(1),
-        offsets(&[(0, 7)]),
-        offsets(&[(0, 7)]),
-    ];
-    let (_, data) = expect_done(run_script("topic empty orders", responses).0);
-    assert_eq!(data["partitions"][0]["log_start_offset"], 7);
+    let responses = [&one_leader[..], &[timed_out, orders_metadata(1), first]].concat();
+    let (reply, script) = run_script("topic empty orders", responses);
+    expect_done(reply);
+    let Some((_, Request::DeleteRecords(retry))) = script.requests.last() else { panic!("none") };
+    let partitions = retry.topics[0].partitions.iter();
+    assert_eq!(Vec::from_iter(partitions.map(|one| (one.partition_index, one.offset))), [(0, 7)]);
 }
 
 #[test]
@@ -442,6 +443,7 @@ fn no_records_are_deleted_while_the_name_may_be_that_of_a_topic() {
         let responses = vec![
             Response::Metadata(MetadataResponse::default().with_topics(vec![topic])),
             orders_metadata(2),
+            offsets(&[(1, 7)]),
             delete_records_response(&[(1, ErrorCode::None)]),
         ];
 
@@ -524,7 +526,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let respond = |response| ClientRequestResult::Response(Box::new(response));
     let leader = |id| DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(id));
     let mut runner = NonBlockingAdminClient::new(
-        parse_line("topic delete-records orders-1 --before 40").expect("a command"),
+        parse_line("topic delete-records orders --partition 1 --before 40").expect("a command"),
         7,
         5_000,
     );
@@ -560,7 +562,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
 #[test]
 fn a_polled_command_ends_at_its_deadline() {
     let mut runner = NonBlockingAdminClient::new(
-        parse_line("topic delete-records orders-1").expect("a command"),
+        parse_line("topic delete-records orders --partition 1").expect("a command"),
         0,
         5_000,
     );

@@ -5,6 +5,8 @@ use kafka_protocol::messages as m;
 use kafka_protocol::messages::streams_group_heartbeat_request::{
     KeyValue, Subtopology, TaskIds, TopicInfo, Topology,
 };
+use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
@@ -12,6 +14,8 @@ use kafkarium_protocol::messages::{
 
 const COUNTS: &str = "shop-counts-changelog";
 const BY_CITY: &str = "shop-city-repartition";
+/// The upgrade type of UpdateFeatures that switches a feature off.
+const SAFE_DOWNGRADE: i8 = 2;
 
 /// Reads orders, repartitions them by city, and counts them: two subtopologies with a topic
 /// between.
@@ -339,6 +343,11 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
         "another topology of the same epoch"
     );
     let mut off = Cluster::new();
+    let downgrade = FeatureUpdateKey::default()
+        .with_feature(to_str_bytes("streams.version"))
+        .with_upgrade_type(SAFE_DOWNGRADE);
+    let update = m::UpdateFeaturesRequest::default().with_feature_updates(vec![downgrade]);
+    off.request(1, Request::UpdateFeatures(update));
     assert_eq!(error(&StreamsMember::new("a").heartbeat(&mut off)), ErrorCode::UnsupportedVersion);
 }
 
