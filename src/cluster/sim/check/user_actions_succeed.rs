@@ -160,7 +160,13 @@ fn wait_until_settled(world: &mut World) -> Option<BrokerId> {
     wait_for_late_heartbeats(world);
 
     let settled_broker = |world: &World| {
-        let image = active_controller(world)?.metadata_image();
+        let controller = active_controller(world)?;
+        let image = controller.metadata_image();
+        // A record that is not committed yet may unfence a broker that has died since.
+        if image.end_offset < controller.quorum().log_end() {
+            return None;
+        }
+
         let is_unfenced =
             |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
         let is_settled = world.brokers().all(|(id, _)| is_unfenced(id) == is_available(world, *id));
