@@ -280,7 +280,7 @@ fn without_its_fix_a_plan_fails_again() {
 
 #[test]
 fn without_its_fix_a_raised_minimum_lets_a_leader_commit_too_much() {
-    let fixed = parse_seed_line("5116130 --idle");
+    let fixed = parse_seed_line("12 --idle");
     let planted = SimOptions { mutant: Some(Mutant::HighWatermarkIgnoresElr), ..fixed };
     let broken_rules = [fixed, planted].map(|options| {
         let report = SimRun::new(options, None).run_and_report();
