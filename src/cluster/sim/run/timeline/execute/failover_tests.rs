@@ -320,9 +320,12 @@ fn a_change_without_a_response_is_read_back_and_not_made_twice() {
          ! topic delete parcels => there is no topic parcels",
         "drop next response of DeleteRecords
          topic empty orders",
+        // The retry keeps the records that were written meanwhile.
         "produce orders --rate 10/s
          drop next response of DeleteRecords
-         ! topic empty orders => the outcome is unknown",
+         topic empty orders
+         expect log-start orders-0 = 9
+         expect log-end orders-0 > 20",
         "drop next response of InitProducerId
          transaction abort payments",
     ] {
