@@ -37,10 +37,11 @@ async function fontFace(file: string, weight: string): Promise<string> {
   return `@font-face{font-family:"kafkarium mono";font-weight:${weight};src:${source}}`;
 }
 
-/** Zopfli takes most of a minute, and saves a twentieth. An unoptimised module does not need that. */
+/** Zopfli takes about two minutes, and saves a twentieth. An unoptimised module does not need that. */
 async function compress(module: Buffer): Promise<Buffer> {
   if (process.env.WEB_PROFILE === "dev") return gzipSync(module);
-  return Buffer.from(await zopfli.gzipAsync(module, { numiterations: 5 }));
+  // The parts of a module differ much, so more blocks than the usual 15 make it smaller.
+  return Buffer.from(await zopfli.gzipAsync(module, { numiterations: 5, blocksplittingmax: 40 }));
 }
 
 function licence(name: string): string {
