@@ -329,7 +329,7 @@ impl AttachedCluster {
         outcome
     }
 
-    /// Tells the observer of our own deletion, which the polls cannot tell from retention.
+    /// Adds the events of our own deletion, which the polls cannot distinguish from retention.
     fn record_deletions(&self, topic: &str, log_starts: &BTreeMap<i32, i64>) {
         let at = Instant::from_millis(self.inner.now_ms());
         let observer = &mut self.inner.lock_state().observer;
