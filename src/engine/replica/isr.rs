@@ -241,7 +241,7 @@ impl ReplicaManager {
         id: PartitionId,
     ) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
-        let end = replica.log.end_offset();
+        let log = replica.log.start_offset()..replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
 
         let may_propose = leader
@@ -254,7 +254,7 @@ impl ReplicaManager {
         }
 
         let context = Self::isr_context(env, &replica.config, cx.now);
-        let mut joining = leader.replicas_to_add(replica.high_watermark, end, &context);
+        let mut joining = leader.replicas_to_add(replica.high_watermark, log, &context);
 
         // A follower's position may be old, so it also has to be fetching now.
         joining.retain(|follower| {

@@ -13,6 +13,7 @@ use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// A lag time that has run out before a write is checked this part of it after the write. That is
 /// the mean wait for Kafka's periodic check, and lets a follower that has just reconnected fetch.
@@ -313,11 +314,12 @@ impl PartitionLeaderState {
 
     /// Followers that have caught up and may join the ISR (KIP-841, KIP-903): at the high watermark
     /// at least, in this epoch, and not so far behind that they would have to leave again at once
-    /// (as they could while the high watermark does not rise).
+    /// (as they could while the high watermark does not rise). `log` has the offsets of the
+    /// leader's log.
     pub(crate) fn replicas_to_add(
         &self,
         high_watermark: i64,
-        log_end: i64,
+        log: Range<i64>,
         context: &IsrCheckContext,
     ) -> Vec<BrokerId> {
         let mut joining = Vec::new();
@@ -327,9 +329,15 @@ impl PartitionLeaderState {
             }
             let Some(offset) = progress.offset else { continue };
 
+            // The epochs of deleted records are gone, so a log that ends where this one starts may
+            // diverge unnoticed. Unlike in Kafka, the follower first has to delete those records.
+            if offset <= log.start && progress.log_start < offset {
+                continue;
+            }
+
             let has_committed_records = offset >= high_watermark;
             let is_in_epoch = offset >= self.epoch_start;
-            let keeps_up = progress.is_caught_up(log_end, context.now, context.lag_time_max_ms);
+            let keeps_up = progress.is_caught_up(log.end, context.now, context.lag_time_max_ms);
             let has_caught_up = has_committed_records && is_in_epoch && keeps_up;
 
             // Both bugs come from a rule without the clause on the lag.

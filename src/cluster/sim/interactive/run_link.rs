@@ -30,7 +30,7 @@ use std::time::Duration;
 
 /// The version of the program, and the revision of its runs. Raise the revision when the pinned
 /// hashes change, or a command sends other requests.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r11");
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r12");
 /// The longest link, in bytes.
 const BYTES_MAX: usize = 16 << 10;
 /// The latest moment of a link, and the longest time of a command in it.

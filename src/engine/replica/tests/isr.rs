@@ -241,3 +241,33 @@ fn a_follower_that_keeps_fetching_joins_the_isr_as_soon_as_it_is_unfenced() {
         assert_eq!(world.isr(), [1, 2, 3].into());
     }
 }
+
+#[test]
+fn a_follower_joins_the_isr_only_without_records_that_the_leader_cannot_compare() {
+    let mut world = World::with_topic(3, &[1, 2, 3]);
+    world.isolate(BrokerId(3));
+    world.elect(1, &[1, 2]);
+    world.produce(1, 1, &["committed"]);
+    world.run_until_idle();
+    world.elect(3, &[1, 2, 3]);
+    world.produce(3, 1, &["never committed"]);
+    world.run_until_idle();
+
+    // Both logs end at offset 1, and the leader deletes the record in which they differ.
+    world.elect(1, &[1, 2]);
+    world.step(BrokerId(1), |replicas, cx, rpc, env| {
+        replicas.advance_log_start(cx, P0, 1);
+        replicas.on_wake(cx, rpc, env);
+    });
+    world.run_until_idle();
+    assert_eq!((world.replica(1).log_start, world.log(3).len()), (1, 1));
+
+    // Its fetches arrive, but the responses with the log start do not.
+    world.cut_links = [(BrokerId(1), BrokerId(3))].into();
+    world.advance(30_000);
+    assert_eq!((world.isr(), world.log(3).len()), ([1, 2].into(), 1));
+
+    world.heal();
+    world.advance(30_000);
+    assert_eq!((world.isr(), world.log(3).len()), ([1, 2, 3].into(), 0));
+}
