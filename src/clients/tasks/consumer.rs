@@ -19,7 +19,9 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 /// How long one poll may wait.
-const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// The same while it leaves or has a limited rate, when it has work without any response.
+const SHORT_POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The state that commands have requested of a consumer.
 #[derive(Debug, Clone, Copy, Default)]
@@ -166,8 +168,9 @@ async fn run_consumer(
         }
 
         let is_leaving = !driver.client.is_running();
+        let timeout = if rate.is_some() || is_leaving { SHORT_POLL_TIMEOUT } else { POLL_TIMEOUT };
         tokio::select! {
-            () = driver.step(POLL_TIMEOUT) => {}
+            () = driver.step(timeout) => {}
             changed = control_receiver.changed(), if !is_leaving => if changed.is_err() { return },
         }
 

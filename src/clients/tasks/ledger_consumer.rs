@@ -4,7 +4,6 @@
 //! has to find every record.
 
 use super::WorkloadShared;
-use kafkarium_client::consumer::StartOffset;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_workload::consumers::LedgerConsumer;
 use std::sync::Arc;
@@ -12,19 +11,16 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// How long one poll may wait.
-const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reads partitions without end; `ready` becomes true once it has a position in each.
 pub(super) async fn run_ledger_consumer(
     shared: Arc<WorkloadShared>,
-    topics: Vec<String>,
-    partitions: Vec<i32>,
-    start: StartOffset,
-    client_id: String,
+    consumer: LedgerConsumer,
     ready: watch::Sender<bool>,
 ) {
-    let consumer = LedgerConsumer::new(topics, partitions, start, client_id.clone());
-    let mut driver = TcpClientDriver::from_config(consumer, shared.connection_config(&client_id));
+    let config = shared.connection_config(&consumer.client_id);
+    let mut driver = TcpClientDriver::from_config(consumer, config);
 
     loop {
         driver.step(POLL_TIMEOUT).await;

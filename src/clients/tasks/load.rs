@@ -17,7 +17,7 @@ use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::OwnClient;
-use kafkarium_workload::consumers::RateLimitedConsumer;
+use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::demo;
 use kafkarium_workload::ledger::WorkloadId;
 use kafkarium_workload::load::{BackgroundProducerStatus, LoadProducer};
@@ -31,6 +31,10 @@ use tokio::task::JoinHandle;
 
 /// Records of this much time go in one batch.
 const TICK: Duration = Duration::from_millis(100);
+/// The same for the demo. It runs for hours, and its cost is that of its requests.
+const DEMO_TICK: Duration = Duration::from_millis(200);
+/// The least time between two fetches of one of the demo's readers from a broker, in milliseconds.
+const DEMO_FETCH_INTERVAL_MS: u64 = 500;
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a load's reader continues after the load.
@@ -75,7 +79,8 @@ impl LoadProducerTask {
         }));
 
         shared.ledger.lock().start_workload(id, source.acks());
-        let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
+        let tick = if matches!(source, LoadRecordSource::Demo(_)) { DEMO_TICK } else { TICK };
+        let load = LoadProducer::new(name, source.clone(), 1, id, tick, Instant::ZERO);
         let client_id = load.client_id.clone();
         let run = LoadTaskRunner {
             shared: Arc::clone(&shared),
@@ -266,16 +271,15 @@ impl LoadTaskRunner {
     fn start_ledger_consumer(&self, start: StartOffset) -> (AbortOnDrop, watch::Receiver<bool>) {
         let (ready_sender, ready) = watch::channel(false);
         let client_id = format!("{}-reader", self.client_id);
-        let topics = self.source.topics();
-        let partitions = self.source.target_partitions();
-        let reading = run_ledger_consumer(
-            Arc::clone(&self.shared),
-            topics,
-            partitions,
+        let is_demo = matches!(self.source, LoadRecordSource::Demo(_));
+        let consumer = LedgerConsumer::new(
+            self.source.topics(),
+            self.source.target_partitions(),
             start,
             client_id,
-            ready_sender,
+            if is_demo { DEMO_FETCH_INTERVAL_MS } else { 0 },
         );
+        let reading = run_ledger_consumer(Arc::clone(&self.shared), consumer, ready_sender);
         (AbortOnDrop(tokio::spawn(reading)), ready)
     }
 
@@ -293,6 +297,7 @@ impl LoadTaskRunner {
             let consumer = demo::new_consumer(
                 scope,
                 self.shared.session_timeout_ms,
+                DEMO_FETCH_INTERVAL_MS,
                 start != StartOffset::Latest,
             );
             let reader = RateLimitedConsumer::new(&name, scope.group, consumer, Instant::ZERO);

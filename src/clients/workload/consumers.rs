@@ -35,18 +35,21 @@ pub struct LedgerConsumer {
 }
 
 impl LedgerConsumer {
-    /// A reader of partitions of topics (of all if none is named), from some place on.
+    /// A reader of partitions of topics (of all if none is named), from some place on. See
+    /// [`ConsumerOptions::fetch_interval_ms`].
     pub fn new(
         topics: Vec<String>,
         partitions: Vec<i32>,
         start: StartOffset,
         client_id: String,
+        fetch_interval_ms: u64,
     ) -> LedgerConsumer {
         let options = ConsumerOptions {
             follows: true,
             start,
             partitions,
             max_wait_ms: MAX_WAIT_MS,
+            fetch_interval_ms,
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
             ..ConsumerOptions::default()
         };

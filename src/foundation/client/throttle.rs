@@ -16,6 +16,12 @@ impl ThrottleDeadlines {
         }
     }
 
+    /// Lets the next request to a broker wait at least until a time, in milliseconds.
+    pub(crate) fn delay_until(&mut self, broker: BrokerId, until_ms: u64) {
+        let known_ms = self.0.entry(broker).or_default();
+        *known_ms = until_ms.max(*known_ms);
+    }
+
     /// When a broker can get the next request, in milliseconds; `None`: now.
     pub(crate) fn throttled_until(&self, now_ms: u64, broker: BrokerId) -> Option<u64> {
         self.0.get(&broker).copied().filter(|until_ms| now_ms < *until_ms)

@@ -199,8 +199,13 @@ pub fn session_timeout_ms(cluster: &ClusterConfig) -> u64 {
 }
 
 /// One of its readers. `is_new`: the topics are made for this load, and read from the first record
-/// on.
-pub fn new_consumer(scope: &DemoScope, session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
+/// on. See [`ConsumerOptions::fetch_interval_ms`].
+pub fn new_consumer(
+    scope: &DemoScope,
+    session_timeout_ms: u32,
+    fetch_interval_ms: u64,
+    is_new: bool,
+) -> AnyConsumer {
     let member = GroupMemberClientOptions {
         assignors: vec![ClientSideAssignor::CooperativeSticky],
         session_timeout_ms,
@@ -212,7 +217,7 @@ pub fn new_consumer(scope: &DemoScope, session_timeout_ms: u32, is_new: bool) ->
     let reset = if is_new { OffsetResetStrategy::Earliest } else { OffsetResetStrategy::Latest };
     AnyConsumer::Group(Box::new(GroupConsumer::new(
         member,
-        ConsumerOptions { reset, follows: true, ..ConsumerOptions::default() },
+        ConsumerOptions { reset, follows: true, fetch_interval_ms, ..ConsumerOptions::default() },
     )))
 }
 

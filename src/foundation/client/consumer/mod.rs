@@ -93,6 +93,9 @@ pub struct ConsumerOptions {
     pub read_committed: bool,
     /// How long a broker may delay a response, in milliseconds (`fetch.max.wait.ms`).
     pub max_wait_ms: u32,
+    /// The least time between two fetches from a broker, in milliseconds, unless the first has left
+    /// records behind. Unlike `fetch.min.bytes`, this costs the broker nothing while records arrive.
+    pub fetch_interval_ms: u64,
     /// The maximum size of a response, in bytes (`fetch.max.bytes`); over a slow connection it is
     /// less.
     pub max_bytes: u32,
@@ -126,6 +129,7 @@ impl Default for ConsumerOptions {
             reset: OffsetResetStrategy::Earliest,
             read_committed: false,
             max_wait_ms: 250,
+            fetch_interval_ms: 0,
             max_bytes: 8 * 1024 * 1024,
             raw_batches: false,
             follows: false,
@@ -737,7 +741,15 @@ impl Consumer {
         }
     }
 
-    fn adapt_fetch_size(&mut self, latency_ms: u64, reply: &ClientFetchResponse) {
+    /// Adapts the size and the time of the next fetch to the response to one that was sent at
+    /// `sent_ms`.
+    fn plan_next_fetch(
+        &mut self,
+        now_ms: u64,
+        sent_ms: u64,
+        from: BrokerId,
+        reply: &ClientFetchResponse,
+    ) {
         let parts = reply
             .topics
             .iter()
@@ -755,7 +767,11 @@ impl Consumer {
             is_cut_short |= part.records.last().is_some_and(|last| last.header.next_offset() < end);
         }
 
+        let latency_ms = now_ms.saturating_sub(sent_ms);
         self.sizer.on_response(latency_ms, bytes, served.as_ref(), is_cut_short);
+        if !is_cut_short {
+            self.throttled.delay_until(from, sent_ms + self.options.fetch_interval_ms);
+        }
     }
 
     /// Takes the records or handles the error of each partition whose position is still the
@@ -1045,7 +1061,7 @@ impl Client for Consumer {
                 self.fetching_from.remove(&leader);
                 self.throttled.on_response(now_ms, leader, &response);
                 if let Response::Fetch(reply) = *response {
-                    self.adapt_fetch_size(now_ms.saturating_sub(sent_ms), &reply);
+                    self.plan_next_fetch(now_ms, sent_ms, leader, &reply);
                     self.on_fetch_response(now_ms, leader, &requested, reply);
                 }
             }

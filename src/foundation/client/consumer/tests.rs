@@ -588,3 +588,26 @@ fn the_error_of_a_whole_fetch_response_is_retried_later_or_reported() {
         assert_eq!(consumer.poll(0).requests, [], "{error}");
     }
 }
+
+#[test]
+fn the_next_fetch_waits_for_its_interval_unless_records_are_left() {
+    for (high_watermark, next_fetch_ms) in [(1, 500), (2, 10)] {
+        let start = StartOffset::Offset(0);
+        let options = ConsumerOptions { start, fetch_interval_ms: 500, ..Default::default() };
+        let mut consumer = Consumer::new(&["t".to_owned()], options);
+        let call = only_request(&mut consumer, 0);
+        respond(&mut consumer, 0, &call, metadata(1, 1));
+
+        let call = only_request(&mut consumer, 0);
+        let batch = BatchBuilder::new().with_leader_epoch(1).with_keyless_record(7, b"v");
+        let part = FetchReplyPartition {
+            high_watermark,
+            records: vec![batch.build().expect("a batch")],
+            ..FetchReplyPartition::from_error(0, ErrorCode::None)
+        };
+        respond(&mut consumer, 10, &call, fetch_response(part));
+
+        let fetched_at = (10..1_000).find(|now_ms| !consumer.poll(*now_ms).requests.is_empty());
+        assert_eq!(fetched_at, Some(next_fetch_ms));
+    }
+}

@@ -56,7 +56,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         add_client(world, SimClientRole::TopicCreator(Box::new(creator)));
 
         for number in 1..=demo::CONSUMER_COUNT {
-            let inner = demo::new_consumer(&scope, demo::SESSION_TIMEOUT_MS, !has_topics);
+            let inner = demo::new_consumer(&scope, demo::SESSION_TIMEOUT_MS, 0, !has_topics);
             let consumer =
                 RateLimitedConsumer::new(&demo::consumer_name(number), scope.group, inner, now);
             add_client(
@@ -337,7 +337,7 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
 
     let world = &mut timeline.run_mut().world;
     let client_id = format!("kafkarium-{name}-reader");
-    let reader = LedgerConsumer::new(topics, partitions, start, client_id);
+    let reader = LedgerConsumer::new(topics, partitions, start, client_id, 0);
     add_client(world, SimClientRole::Command(SimWorkloadClient::LedgerReader(Box::new(reader))));
 
     let count = match &source {
