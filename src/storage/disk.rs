@@ -51,6 +51,8 @@ pub(crate) struct DiskStore {
     directory: PathBuf,
     options: StoreOptions,
     cache: LogStoreCache,
+    /// When old batches last left the cache, and the last write at that time.
+    last_expiry: (Instant, WriteSeq),
     last_op: WriteSeq,
     /// Bytes of batches written since the store was opened.
     written_bytes: u64,
@@ -141,6 +143,7 @@ impl DiskStore {
             directory: directory.to_owned(),
             options,
             cache,
+            last_expiry: (Instant::now(), last_op),
             last_op,
             written_bytes,
             unpersisted: Vec::new(),
@@ -164,6 +167,7 @@ impl DiskStore {
             flushed,
             self.shared.journaled_op.load(Ordering::Acquire),
         );
+        self.evict_old_batches(flushed);
         self.shared.corrupted.forget_uncached(&self.cache);
         if self.cache.needs_flush() {
             self.shared.flush_requested.store(true, Ordering::Release);
@@ -177,6 +181,16 @@ impl DiskStore {
         // The thread ends only with this store.
         drop(self.jobs.send(JournalJob::Group { ops, seq, sync }));
         false
+    }
+
+    /// Removes the flushed batches that are older than [`StoreOptions::hot_time`] from the cache, once
+    /// in that time.
+    fn evict_old_batches(&mut self, flushed: WriteSeq) {
+        let (expired_at, old_op) = self.last_expiry;
+        if expired_at.elapsed() >= self.options.hot_time {
+            self.cache.evict(0, flushed, old_op.min(flushed));
+            self.last_expiry = (Instant::now(), self.last_op);
+        }
     }
 
     /// Writes to the journal on this thread if that cannot take long, and returns whether the
@@ -720,6 +734,35 @@ mod tests {
 
         let hour = Duration::from_hours(1);
         assert_matches!(read(hour), (2, 6, time_left) if time_left < hour);
+    }
+
+    #[test]
+    fn old_batches_leave_the_memory_once_they_are_flushed_and_stay_readable() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let (mut store, _events) = open(directory.path());
+        store.options.hot_bytes = u64::MAX;
+        store.options.hot_time = Duration::ZERO;
+        let log = LogId(0);
+        let partition = PartitionId::new(TopicId::METADATA, 0);
+        store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
+        let batch = BatchBuilder::new().with_keyless_record(1, b"v").build().expect("a batch");
+        store.write(StorageOp::Append { log, batch: batch.clone() });
+
+        store.evict_old_batches(0);
+        store.evict_old_batches(0);
+        assert_eq!(store.cache.cached_bytes(), batch_size(&batch), "it is not flushed");
+
+        store.shared.flush_requested.store(true, Ordering::Release);
+        store.persist(1, false);
+        drop(store.jobs.send(JournalJob::Wake));
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while store.shared.flushed_op.load(Ordering::Acquire) < store.last_op {
+            assert!(Instant::now() < deadline, "no flush");
+            std::thread::yield_now();
+        }
+        store.persist(2, false);
+        assert_eq!(store.cache.cached_bytes(), 0);
+        assert_eq!(store.read(log, 0, usize::MAX).expect("readable"), [batch]);
     }
 
     #[test]

@@ -116,8 +116,11 @@ pub struct StoreOptions {
     pub max_unflushed_bytes: u64,
     /// Bytes of batches kept in memory for readers.
     pub hot_bytes: u64,
-    /// redb's own cache, in bytes. If it has room for twice the changes of a flush, redb writes
-    /// them once, and else reads them back and writes them again.
+    /// A flushed batch leaves the memory after this time, or at most twice as long, also while there
+    /// is room for it. Readers that keep up have had it by then.
+    pub hot_time: Duration,
+    /// redb's own cache, in bytes. Every flush fills it, and it never shrinks. A flush of more than
+    /// half of this writes its pages twice, which takes a fifth more of redb's processor time.
     pub cache_bytes: usize,
     /// Bytes of batches in a segment of the journal, and so in a flush.
     pub flush_bytes: u64,
@@ -155,7 +158,8 @@ impl Default for StoreOptions {
             durability: Durability::Process,
             max_unflushed_bytes: 32 * 1024 * MIB,
             hot_bytes: 16 * MIB,
-            cache_bytes: 16 * 1024 * 1024,
+            hot_time: Duration::from_secs(30),
+            cache_bytes: 2 * 1024 * 1024,
             flush_bytes: 6 * MIB,
             backlog_bytes: 448 * MIB,
             unsynced_bytes: 512 * MIB,
