@@ -24,6 +24,8 @@ const WINDOW_SLOW_MS: u64 = 20_000;
 const GAP_MAX_MS: u64 = 12_000;
 /// A single burst counts as the traffic of this time.
 const BURST_MS: u64 = 1_000;
+/// How many new samples a time series collects before it changes the part that its copies share.
+const UNSHARED_SAMPLES_MAX: usize = 8;
 
 /// The value of a counter at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -140,22 +142,27 @@ impl RateMeter {
 
 /// Samples at even distances, the newest last.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(bound(deserialize = "T: Deserialize<'de> + Send + Sync + 'static"))]
+#[serde(bound(deserialize = "T: Default + Deserialize<'de> + Send + Sync + 'static"))]
 pub(crate) struct TimeSeriesRing<T> {
     every_ms: u64,
     length: usize,
     /// The slot of the last sample: its time divided by `every_ms`.
     last: Option<u64>,
-    /// All but the newest, which changes until its slot ends. Copies share them.
+    /// The older samples, which copies share. The first ones may be beyond `length`.
     #[serde(with = "crate::once")]
     ring: Arc<VecDeque<T>>,
+    /// The samples after those.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    recent: Vec<T>,
+    /// The last one, which changes until its slot ends.
     newest: Option<T>,
 }
 
 impl<T: Copy + Default> TimeSeriesRing<T> {
     /// A ring of `length` samples, one each `every_ms`.
     pub(crate) fn new(every_ms: u64, length: usize) -> TimeSeriesRing<T> {
-        TimeSeriesRing { every_ms, length, last: None, ring: Arc::default(), newest: None }
+        let ring = Arc::default();
+        TimeSeriesRing { every_ms, length, last: None, ring, recent: Vec::new(), newest: None }
     }
 
     /// Takes a sample. Within one slot the last one counts; slots that were missed repeat it.
@@ -164,27 +171,31 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
         let missed = self.last.map_or(1, |last| slot.saturating_sub(last));
         if missed > 0 {
             self.last = Some(slot);
-            let ring = Arc::make_mut(&mut self.ring);
             let repeated = (missed - 1).min(self.length as u64);
-            for done in self.newest.into_iter().chain((0..repeated).map(|_| sample)) {
-                ring.push_back(done);
-            }
-            while ring.len() >= self.length {
-                ring.pop_front();
-            }
+            self.recent.extend(self.newest.into_iter().chain((0..repeated).map(|_| sample)));
         }
         self.newest = Some(sample);
+
+        if self.recent.len() >= UNSHARED_SAMPLES_MAX {
+            let expired = self.stored_count() - self.len();
+            let ring = Arc::make_mut(&mut self.ring);
+            ring.drain(..expired.min(ring.len()));
+            ring.extend(std::mem::take(&mut self.recent));
+        }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.ring.len() + usize::from(self.newest.is_some())
+        self.stored_count().min(self.length)
+    }
+
+    fn stored_count(&self) -> usize {
+        self.ring.len() + self.recent.len() + usize::from(self.newest.is_some())
     }
 
     fn range(&self, from: usize, to: usize) -> impl Iterator<Item = T> {
-        let older = self.ring.range(from.min(self.ring.len())..to.min(self.ring.len()));
-        let includes_newest = (from..to).contains(&self.ring.len());
-        let newest = if includes_newest { self.newest } else { None };
-        older.copied().chain(newest)
+        let expired = self.stored_count() - self.len();
+        let stored = self.ring.iter().chain(&self.recent).chain(&self.newest);
+        stored.skip(expired + from).take(to.saturating_sub(from)).copied()
     }
 
     /// The newest `count` samples, oldest first; fewer at the start.
@@ -192,14 +203,18 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
         self.range(self.len().saturating_sub(count), self.len()).collect()
     }
 
-    /// The size of its ring in memory, if it is not shared.
+    /// The size of its samples in memory, if none is shared.
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.ring.capacity() * size_of::<T>()
+        (self.ring.capacity() + self.recent.len()) * size_of::<T>()
     }
 
-    /// The same, or 0 if it is shared with another.
+    /// The same without those that it shares with another.
     pub(crate) fn unshared_bytes(&self, other: &TimeSeriesRing<T>) -> usize {
-        if Arc::ptr_eq(&self.ring, &other.ring) { 0 } else { self.memory_bytes() }
+        if Arc::ptr_eq(&self.ring, &other.ring) {
+            size_of_val(self.recent.as_slice())
+        } else {
+            self.memory_bytes()
+        }
     }
 
     /// Whether every sample has this value.
@@ -207,7 +222,7 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
     where
         T: PartialEq,
     {
-        self.newest.iter().chain(self.ring.iter()).all(|one| *one == sample)
+        self.range(0, self.len()).all(|one| one == sample)
     }
 
     /// Whether another sample in this slot, of the same value, would change nothing.
@@ -317,6 +332,24 @@ mod tests {
         samples.push(10_000, 4);
         assert_eq!(samples.newest_samples(10), [4; 5]);
         assert_eq!(samples.newest_samples(2), [4, 4]);
+    }
+
+    #[test]
+    fn most_copies_share_their_older_samples_and_each_keeps_its_own() {
+        let mut samples = TimeSeriesRing::new(100, 20);
+        let mut copies = Vec::new();
+        for slot in 0..80_u64 {
+            samples.push(slot * 100, slot);
+            copies.push(samples.clone());
+        }
+
+        for (slot, copy) in (0_u64..).zip(&copies) {
+            assert_eq!(copy.newest_samples(99), Vec::from_iter(slot.saturating_sub(19)..=slot));
+            assert!(copy.stored_count() < 20 + UNSHARED_SAMPLES_MAX);
+        }
+        let changes =
+            copies.array_windows().filter(|[old, new]| !Arc::ptr_eq(&old.ring, &new.ring));
+        assert_eq!(changes.count(), 9);
     }
 
     #[test]

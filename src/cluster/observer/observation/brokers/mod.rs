@@ -28,11 +28,14 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{ActiveFault, BrokerState, NodeName, PartitionSeverity, PartitionWriteState};
 use std::collections::BTreeMap;
 
+/// Boxed, because a map has room for eleven values, and each recorded state has a copy.
+pub(crate) type ObservedNodes = BTreeMap<BrokerId, Box<ObservedBroker>>;
+
 /// All brokers and dedicated controllers, with the measurements and losses of their disks and
 /// links. A change of an unknown node is ignored.
 #[derive(Debug, Clone)]
 pub(crate) struct ObservedBrokers {
-    nodes: BTreeMap<BrokerId, ObservedBroker>,
+    nodes: ObservedNodes,
     /// The availability of the nodes that the partitions were last updated with.
     liveness: LivenessByBroker,
     /// The brokers of an attached cluster whose host refuses connections, which proves that the
@@ -45,8 +48,10 @@ pub(crate) struct ObservedBrokers {
 impl ObservedBrokers {
     /// Brokers that are starting, each with its port for clients.
     pub(crate) fn new(ports: &[(BrokerId, u16)]) -> ObservedBrokers {
-        let nodes: BTreeMap<_, _> =
-            ports.iter().map(|(id, port)| (*id, ObservedBroker::new(*id, *port, 0))).collect();
+        let nodes: ObservedNodes = ports
+            .iter()
+            .map(|(id, port)| (*id, Box::new(ObservedBroker::new(*id, *port, 0))))
+            .collect();
         ObservedBrokers {
             liveness: nodes.iter().map(|(id, node)| (*id, node.availability())).collect(),
             nodes,
@@ -58,7 +63,7 @@ impl ObservedBrokers {
 
     /// From the fields of a recording.
     pub(crate) fn restore(
-        nodes: BTreeMap<BrokerId, ObservedBroker>,
+        nodes: ObservedNodes,
         liveness: LivenessByBroker,
         refusing: Vec<BrokerId>,
         disk_losses: ObservedDiskRecordLosses,
@@ -78,12 +83,12 @@ impl ObservedBrokers {
         }
     }
 
-    pub(crate) fn by_id(&self) -> &BTreeMap<BrokerId, ObservedBroker> {
+    pub(crate) fn by_id(&self) -> &ObservedNodes {
         &self.nodes
     }
 
     pub(crate) fn get(&self, id: BrokerId) -> Option<&ObservedBroker> {
-        self.nodes.get(&id)
+        self.nodes.get(&id).map(Box::as_ref)
     }
 
     pub(crate) fn contains(&self, id: BrokerId) -> bool {
@@ -92,7 +97,7 @@ impl ObservedBrokers {
 
     /// All nodes, by id.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &ObservedBroker> {
-        self.nodes.values()
+        self.nodes.values().map(Box::as_ref)
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = BrokerId> {
@@ -209,11 +214,12 @@ impl ObservedBrokers {
 /// Changes by the host.
 impl ObservedBrokers {
     pub(crate) fn add(&mut self, id: BrokerId, port: u16, at_ms: u64) {
-        self.nodes.entry(id).or_insert_with(|| ObservedBroker::new(id, port, at_ms));
+        self.nodes.entry(id).or_insert_with(|| Box::new(ObservedBroker::new(id, port, at_ms)));
     }
 
     pub(crate) fn add_controller_only(&mut self, id: BrokerId, rack: Option<String>, at_ms: u64) {
-        let node = self.nodes.entry(id).or_insert_with(|| ObservedBroker::new(id, 0, at_ms));
+        let node =
+            self.nodes.entry(id).or_insert_with(|| Box::new(ObservedBroker::new(id, 0, at_ms)));
         node.is_controller_only = true;
         node.rack = rack;
     }

@@ -9,7 +9,6 @@
 
 use super::super::Observer;
 use super::super::active_faults::ObservedLink;
-use super::super::broker::ObservedBroker;
 use super::super::snapshot_planner::SnapshotPlanner;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use kafkarium_view::{ClusterView, HostCapabilities, ViewRequest};
@@ -72,14 +71,11 @@ impl Observer {
     /// Its approximate size in memory, without the data that it shares with another. The sizes of
     /// strings and small maps are estimates.
     pub(crate) fn unshared_bytes(&self, other: &Observer) -> usize {
-        let broker_count = self.brokers.by_id().len();
         let brokers: usize = self
             .brokers
             .iter()
             .map(|broker| broker.unshared_bytes(other.brokers.get(broker.id)))
             .sum();
-        let unused_slots = (broker_count.next_multiple_of(MAP_CAPACITY_MIN) - broker_count)
-            * size_of::<ObservedBroker>();
         let links = self.faults.links().len().next_multiple_of(MAP_CAPACITY_MIN)
             * size_of::<ObservedLink>();
         let small_entries =
@@ -87,7 +83,6 @@ impl Observer {
 
         size_of::<Observer>()
             + brokers
-            + unused_slots
             + links
             + small_entries
             + self.partitions.unshared_bytes(&other.partitions)

@@ -5,10 +5,9 @@
 //! borrows the values, and an `Arc` keeps its address, by which `crate::once` recognises it.
 
 use super::super::active_faults::{ObservedFaults, ObservedLink};
-use super::super::broker::ObservedBroker;
-use super::super::brokers::ObservedBrokers;
 use super::super::brokers::controller::ObservedController;
 use super::super::brokers::quorum::ObservedQuorumHistory;
+use super::super::brokers::{ObservedBrokers, ObservedNodes};
 use super::super::changes::{ChangeCounts, ChangeTracker};
 use super::super::clients::ObservedClients;
 use super::super::coordinators::ObservedCoordinators;
@@ -58,7 +57,7 @@ struct StoredState<'a> {
     time: ClusterTime,
     #[serde(default, with = "crate::once")]
     wall_clock: Arc<WallClockHistory>,
-    brokers: Cow<'a, BTreeMap<BrokerId, ObservedBroker>>,
+    brokers: Cow<'a, ObservedNodes>,
     #[serde(rename = "lives")]
     liveness: Cow<'a, LivenessByBroker>,
     #[serde(with = "crate::once")]

@@ -388,7 +388,7 @@ impl ObservedGroup {
 
         let (topic, number) = key;
         let name = PartitionName { topic: Arc::clone(topic), partition: *number };
-        let commits = self.commits.get(key);
+        let commits = self.commits.get(key).map(Box::as_ref);
         Some(PartitionLagTrend {
             behind_ms: self.time_lag_ms(&name, position, newest.end),
             written_per_min: offset_rate_per_minute(&recent, |sample| sample.end),

@@ -124,9 +124,10 @@ struct ObservedGroup {
     /// When its lag was last sampled.
     #[serde(skip)]
     sampled_at_ms: u64,
-    /// The commits in each partition that it reads.
+    /// The commits in each partition that it reads. Boxed, because half of a map's room is unused,
+    /// and each recorded state has a copy.
     #[serde(default)]
-    commits: BTreeMap<TopicAndPartition, verdict::CommitHistory>,
+    commits: BTreeMap<TopicAndPartition, Box<verdict::CommitHistory>>,
     /// The longest commit interval of its readers; `None` if none is known yet.
     #[serde(default)]
     commit_interval_ms: Option<u64>,
@@ -775,8 +776,7 @@ impl ObservedGroup {
         size_of::<ObservedGroup>()
             + histories
             + self.arrivals.values().map(arrivals::Arrivals::memory_bytes).sum::<usize>()
-            + self.commits.len().next_multiple_of(MAP_NODE_ENTRIES)
-                * size_of::<(TopicAndPartition, verdict::CommitHistory)>()
+            + self.commits.len() * (ENTRY_BYTES + size_of::<verdict::CommitHistory>())
             + self.lag_history.memory_bytes()
             + members * MEMBER_BYTES
             + (offsets * 3 + self.unassigned.len() + self.first_fetches.len()) * ENTRY_BYTES

@@ -107,7 +107,8 @@ impl ObservedGroup {
         }));
         let verdict = verdict::judge(group, &mut partitions);
 
-        self.commits = sampled.into_iter().map(|(key, _, history)| (key, history)).collect();
+        self.commits =
+            sampled.into_iter().map(|(key, _, history)| (key, Box::new(history))).collect();
         self.commit_interval_ms = verdict.commit_interval_ms;
         self.is_lag_growing = verdict.is_growing;
         self.has_lag_risen |= verdict.has_risen;
@@ -132,14 +133,15 @@ impl ObservedGroup {
         let mut sampled = Vec::new();
         let mut add = |partition: &TopicAndPartition, committed: Option<i64>, end: i64| {
             let (topic, number) = partition;
-            let history = self.commits.get(partition).copied().unwrap_or_else(|| {
-                // Without a member, no consumer can have begun at the end.
-                let is_unread = self.unassigned.contains(partition);
-                let first = if is_unread { context.log_start(topic, *number) } else { None };
-                let mut history = CommitHistory::new(committed, first.unwrap_or(end));
-                history.began_unassigned = is_unread;
-                history
-            });
+            let history =
+                self.commits.get(partition).map(Box::as_ref).copied().unwrap_or_else(|| {
+                    // Without a member, no consumer can have begun at the end.
+                    let is_unread = self.unassigned.contains(partition);
+                    let first = if is_unread { context.log_start(topic, *number) } else { None };
+                    let mut history = CommitHistory::new(committed, first.unwrap_or(end));
+                    history.began_unassigned = is_unread;
+                    history
+                });
 
             // A group that has committed elsewhere may work through its partitions in turn.
             let first_fetch = self.first_fetches.get(partition).copied().or(history.first_fetch());
