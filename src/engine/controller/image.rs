@@ -358,27 +358,17 @@ impl MetadataImage {
             ..MetadataDelta::default()
         };
 
-        for (id, topic) in &before.topics {
-            if !after.topics.contains_key(id) {
-                delta.removed_topics.insert(*id, topic.clone());
-            }
-        }
+        let no_partitions = BTreeMap::new();
+        for id in differing_keys(&before.topics, &after.topics) {
+            let old = before.topics.get(&id);
+            let Some(topic) = after.topics.get(&id) else {
+                delta.removed_topics.extend(old.map(|old| (id, Arc::clone(old))));
+                continue;
+            };
 
-        for (id, topic) in &after.topics {
-            match before.topics.get(id) {
-                Some(same) if Arc::ptr_eq(same, topic) => {}
-                Some(old) => {
-                    let changed = differing_keys(&old.partitions, &topic.partitions);
-                    delta
-                        .partitions
-                        .extend(changed.into_iter().map(|number| PartitionId::new(*id, number)));
-                }
-                None => {
-                    delta.partitions.extend(
-                        topic.partitions.keys().map(|number| PartitionId::new(*id, *number)),
-                    );
-                }
-            }
+            let old_partitions = old.map_or(&no_partitions, |old| &old.partitions);
+            let changed = differing_keys(old_partitions, &topic.partitions);
+            delta.partitions.extend(changed.into_iter().map(|number| PartitionId::new(id, number)));
         }
         delta
     }

@@ -10,13 +10,18 @@ use kafkarium_observer::rules::high_watermark_monotonic::{
 use kafkarium_protocol::ids::BrokerId;
 
 /// One step in so many checks all replicas of its broker.
-const FULL_CHECK_ONE_IN: u64 = 16;
+const FULL_CHECK_ONE_IN: usize = 16;
+/// The steps between two such checks grow by as many for each this number of partitions, so that the
+/// cost of a step does not grow with the cluster. A seed's run has fewer.
+const FULL_CHECK_PARTITIONS: usize = 500;
 
 /// Checks that a leader's high watermark never falls and stays within its log.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SimHighWatermarkChecker {
     known: HighWatermarkChecker,
-    steps: u64,
+    steps: usize,
+    /// The further steps before the next full check, in a large cluster.
+    extra_steps: usize,
 }
 
 impl SimHighWatermarkChecker {
@@ -27,8 +32,9 @@ impl SimHighWatermarkChecker {
     ) -> Result<(), InvariantViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         self.steps += 1;
-        if self.steps.is_multiple_of(FULL_CHECK_ONE_IN) {
-            check_within_logs(world, id)?;
+        if self.steps == FULL_CHECK_ONE_IN + self.extra_steps {
+            self.steps = 0;
+            self.check_within_logs(world, id)?;
         }
 
         for event in &outcome.events {
@@ -52,10 +58,14 @@ impl SimHighWatermarkChecker {
         }
         Ok(())
     }
-}
 
-fn check_within_logs(world: &World, id: BrokerId) -> Result<(), InvariantViolation> {
-    let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
-    let replica = broker.replica_manager().find_high_watermark_beyond_log();
-    replica.map_or(Ok(()), |replica| check_within_log(id, &replica))
+    fn check_within_logs(&mut self, world: &World, id: BrokerId) -> Result<(), InvariantViolation> {
+        let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
+        let topics = broker.metadata_image().topics.values();
+        let partitions: usize = topics.map(|topic| topic.partitions.len()).sum();
+        self.extra_steps = partitions / FULL_CHECK_PARTITIONS * FULL_CHECK_ONE_IN;
+
+        let replica = broker.replica_manager().find_high_watermark_beyond_log();
+        replica.map_or(Ok(()), |replica| check_within_log(id, &replica))
+    }
 }

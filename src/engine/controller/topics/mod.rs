@@ -61,7 +61,7 @@ pub(super) fn create_topics(
     let ControllerAdminDecisionContext { draft, rng, mutation_budget, version, .. } = context;
     let is_quota_strict = *version >= STRICT_CREATE_TOPICS_FROM;
     let repeated = find_repeated(request.topics.iter().map(|topic| &topic.name));
-    let mut used_names = TopicNameCollisionIndex::new(draft);
+    let mut used_names = TopicNameCollisionIndex::new(draft, request);
     let mut partitions_left = NEW_PARTITIONS_MAX;
 
     let mut reported = BTreeSet::new();
@@ -110,19 +110,42 @@ fn find_repeated<T: Ord + Copy>(items: impl Iterator<Item = T>) -> BTreeSet<T> {
     items.filter(|item| !seen.insert(*item)).collect()
 }
 
-/// The existing names, including those of this request.
-struct TopicNameCollisionIndex<'a> {
-    names: BTreeSet<&'a str>,
-    /// By the name with '_' for '.': metrics cannot distinguish these.
-    normalized: BTreeMap<String, String>,
+/// The characters of a name that metrics cannot distinguish.
+const COLLIDING_CHARS: [char; 2] = ['.', '_'];
+
+/// The names in use that the topics of a request may collide with, including those that it has
+/// created.
+struct TopicNameCollisionIndex {
+    /// By [`name_collision_key`].
+    names: BTreeMap<String, String>,
 }
 
-impl<'a> TopicNameCollisionIndex<'a> {
-    fn new(draft: &ControllerDecisionBuilder<'a>) -> TopicNameCollisionIndex<'a> {
-        let names: BTreeSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
-        let normalized =
-            names.iter().map(|name| (name_collision_key(name), (*name).to_owned())).collect();
-        TopicNameCollisionIndex { names, normalized }
+impl TopicNameCollisionIndex {
+    fn new(
+        draft: &ControllerDecisionBuilder,
+        request: &CreateTopicsRequest,
+    ) -> TopicNameCollisionIndex {
+        let existing = &draft.image.topic_ids;
+        let mut candidates = Vec::new();
+
+        // Two names that collide are equal up to the first of those characters.
+        let mut prefixes = BTreeSet::new();
+        for topic in &request.topics {
+            match topic.name.split_once(COLLIDING_CHARS) {
+                Some((start, _)) => {
+                    prefixes.extend(COLLIDING_CHARS.map(|end| format!("{start}{end}")))
+                }
+                None => candidates.extend(existing.get_key_value(topic.name.as_str())),
+            }
+        }
+        for prefix in prefixes {
+            let later = existing.range(prefix.clone()..);
+            candidates.extend(later.take_while(|(name, _)| name.starts_with(&prefix)));
+        }
+
+        let names =
+            candidates.into_iter().map(|(name, _)| (name_collision_key(name), name.clone()));
+        TopicNameCollisionIndex { names: names.collect() }
     }
 
     /// Whether a name is legal, and neither it nor one that collides with it is in use.
@@ -133,14 +156,16 @@ impl<'a> TopicNameCollisionIndex<'a> {
             return Err((ErrorCode::InvalidRequest, message));
         }
 
-        if self.names.contains(name) {
-            return Err((ErrorCode::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
+        match self.names.get(&name_collision_key(name)) {
+            None => Ok(()),
+            Some(same) if same == name => {
+                Err((ErrorCode::TopicAlreadyExists, format!("Topic '{name}' already exists.")))
+            }
+            Some(other) => {
+                let message = format!("Topic '{name}' collides with existing topic: {other}");
+                Err((ErrorCode::InvalidTopicException, message))
+            }
         }
-        if let Some(other) = self.normalized.get(&name_collision_key(name)) {
-            let message = format!("Topic '{name}' collides with existing topic: {other}");
-            return Err((ErrorCode::InvalidTopicException, message));
-        }
-        Ok(())
     }
 }
 
@@ -222,12 +247,12 @@ fn push_partition_records(
 
 /// Validates a requested topic, and chooses its replicas and its id. On success, its name is added
 /// to `used_names`, and its partitions are subtracted from `partitions_left`.
-fn plan_topic<'a>(
+fn plan_topic(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
-    used_names: &mut TopicNameCollisionIndex<'a>,
+    used_names: &mut TopicNameCollisionIndex,
     partitions_left: &mut usize,
-    requested: &'a CreatableTopic,
+    requested: &CreatableTopic,
 ) -> Result<NewTopicPlan, ApiError> {
     let name = requested.name.0.as_str();
     used_names.validate_new_name(name)?;
@@ -259,8 +284,7 @@ fn plan_topic<'a>(
     };
 
     *partitions_left -= partitions.len();
-    used_names.names.insert(name);
-    used_names.normalized.insert(name_collision_key(name), name.to_owned());
+    used_names.names.insert(name_collision_key(name), name.to_owned());
     Ok(NewTopicPlan { id: TopicId(rng.uuid()), name: name.to_owned(), configs, partitions })
 }
 

@@ -130,6 +130,27 @@ fn names_follow_kafkas_rules() {
 }
 
 #[test]
+fn names_collide_only_if_they_differ_in_nothing_but_periods_and_underscores() {
+    let mut cluster = ControllerHarness::with_brokers(3);
+    let cases = [
+        ("a", ErrorCode::None),
+        ("a", ErrorCode::TopicAlreadyExists),
+        ("a.b_c", ErrorCode::None),
+        ("a-b_c", ErrorCode::None),
+        ("a_b", ErrorCode::None),
+        ("a.b_c.", ErrorCode::None),
+        ("a_b.c", ErrorCode::InvalidTopicException),
+        ("a.b.c", ErrorCode::InvalidTopicException),
+        ("a.b", ErrorCode::InvalidTopicException),
+        ("_a", ErrorCode::None),
+        (".a", ErrorCode::InvalidTopicException),
+    ];
+    for (name, expected) in cases {
+        assert_eq!(create(&mut cluster, topic(name, 1, 1)).0, expected, "{name}");
+    }
+}
+
+#[test]
 fn errors_have_kafkas_codes_and_messages() {
     let mut cluster = ControllerHarness::with_brokers(3);
     assert_eq!(create(&mut cluster, topic("web.orders", 1, 1)).0, ErrorCode::None);
