@@ -32,7 +32,7 @@ use tokio::task::JoinHandle;
 /// Records of this much time go in one batch.
 const TICK: Duration = Duration::from_millis(100);
 /// The same for the demo. It runs for hours, and its cost is that of its requests.
-const DEMO_TICK: Duration = Duration::from_millis(200);
+const DEMO_TICK: Duration = Duration::from_millis(250);
 /// The least time between two fetches of one of the demo's readers from a broker, in milliseconds.
 const DEMO_FETCH_INTERVAL_MS: u64 = 500;
 /// How long one poll may wait.
