@@ -59,8 +59,9 @@ main() {
     if (($#)); then
         run_steps "$@"
     else
-        # The project's crates compile a fifth faster without the records for a later build.
-        export CARGO_INCREMENTAL=0
+        # The project's crates compile a fifth faster without the records for a later build. With
+        # CARGO_PROFILE_DEV_INCREMENTAL=true, the checks reuse what `cargo test` has compiled.
+        export CARGO_PROFILE_DEV_INCREMENTAL=${CARGO_PROFILE_DEV_INCREMENTAL:-false}
         trap stop_jobs EXIT
         run_all
     fi
