@@ -12,6 +12,7 @@ use kafkarium_command::{
     Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply,
     command_docs, complete, parse_line, resolve_selector,
 };
+use kafkarium_observer::observation::recorder::FRAME_INTERVAL_MS;
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_tasks::console::{ConsoleClientTasks, ConsoleHost, SIM_ONLY_COMMANDS, StartSqlQuery};
 use kafkarium_view::command_history::{ClusterCommandHistory, ClusterSetup};
@@ -25,8 +26,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// How often snapshots are requested while there are no events.
-const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(200);
+/// How often snapshots are requested while there are no events. If that were a little more often
+/// than states are recorded, only every second one would be.
+const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(FRAME_INTERVAL_MS);
 /// The minimum time between two requests for snapshots.
 const SNAPSHOT_MIN_INTERVAL: Duration = Duration::from_millis(40);
 
@@ -127,7 +129,8 @@ impl LiveCluster {
                 supervisor.continue_background_audit();
 
                 std::thread::sleep(SNAPSHOT_MIN_INTERVAL);
-                version = supervisor.host.history.wait_for_change(version, SNAPSHOT_INTERVAL);
+                let rest = SNAPSHOT_INTERVAL - SNAPSHOT_MIN_INTERVAL;
+                version = supervisor.host.history.wait_for_change(version, rest);
             }
         })?;
 
