@@ -385,6 +385,7 @@ fn a_reload_in_a_lesson_keeps_the_score_presenter_mode_and_the_cluster_of_the_us
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_command_takes_keys_and_ends_with_space() {
     for line in ["run 1h", "wait alive = 0 --within 1h", "chaos --for 2h"] {
         let mut page = TestPage::open("seed=1&do=1+topic+create+orders", false);

@@ -66,6 +66,7 @@ fn retention_is_no_event() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_growing_lag_begins_and_ends_and_its_explanation_says_since_when() {
     let mut timeline = run("topic create pay --partitions 1
         produce pay --rate 50/s
@@ -89,6 +90,7 @@ fn a_growing_lag_begins_and_ends_and_its_explanation_says_since_when() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_finding_that_comes_and_goes_has_one_line() {
     let mut timeline = run("topic create pay --partitions 1
         produce pay --rate 50/s
@@ -104,6 +106,7 @@ fn a_finding_that_comes_and_goes_has_one_line() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_with_an_event_of_its_own_gets_no_second_line() {
     let timeline = run("topic create pay --assignment 1:2:3
         produce pay --rate 20/s

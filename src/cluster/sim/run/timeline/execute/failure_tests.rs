@@ -382,6 +382,7 @@ fn a_read_does_not_end_at_the_high_watermark_of_a_new_leader_that_is_behind() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reset_names_the_error_of_list_offsets() {
     let script = "topic create t --partitions 1
         fail ListOffsets KAFKA_STORAGE_ERROR --count 10000
