@@ -60,7 +60,7 @@ main() {
         run_steps "$@"
     else
         # The project's crates compile a fifth faster without the records for a later build. With
-        # CARGO_PROFILE_DEV_INCREMENTAL=true, the checks reuse what `cargo test` has compiled.
+        # CARGO_PROFILE_DEV_INCREMENTAL=true and no CI, the checks reuse an incremental build.
         export CARGO_PROFILE_DEV_INCREMENTAL=${CARGO_PROFILE_DEV_INCREMENTAL:-false}
         trap stop_jobs EXIT
         run_all

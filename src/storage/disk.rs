@@ -183,8 +183,8 @@ impl DiskStore {
         false
     }
 
-    /// Removes the flushed batches that are older than [`StoreOptions::hot_time`] from the cache, once
-    /// in that time.
+    /// Removes the flushed batches that are older than [`StoreOptions::hot_time`] from the cache,
+    /// once in that time.
     fn evict_old_batches(&mut self, flushed: WriteSeq) {
         let (expired_at, old_op) = self.last_expiry;
         if expired_at.elapsed() >= self.options.hot_time {

@@ -116,8 +116,8 @@ pub struct StoreOptions {
     pub max_unflushed_bytes: u64,
     /// Bytes of batches kept in memory for readers.
     pub hot_bytes: u64,
-    /// A flushed batch leaves the memory after this time, or at most twice as long, also while there
-    /// is room for it. Readers that keep up have had it by then.
+    /// A flushed batch leaves the memory after this time, or at most twice as long, also while
+    /// there is room for it. Readers that keep up have had it by then.
     pub hot_time: Duration,
     /// redb's own cache, in bytes. Every flush fills it, and it never shrinks. A flush of more than
     /// half of this writes its pages twice, which takes a fifth more of redb's processor time.

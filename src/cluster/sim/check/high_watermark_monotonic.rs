@@ -11,8 +11,8 @@ use kafkarium_protocol::ids::BrokerId;
 
 /// One step in so many checks all replicas of its broker.
 const FULL_CHECK_ONE_IN: usize = 16;
-/// The steps between two such checks grow by as many for each this number of partitions, so that the
-/// cost of a step does not grow with the cluster. A seed's run has fewer.
+/// For each so many partitions, as many steps more pass between two such checks. So the cost of a
+/// step does not grow with the cluster. A seed's run has fewer partitions.
 const FULL_CHECK_PARTITIONS: usize = 500;
 
 /// Checks that a leader's high watermark never falls and stays within its log.

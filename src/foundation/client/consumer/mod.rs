@@ -94,7 +94,7 @@ pub struct ConsumerOptions {
     /// How long a broker may delay a response, in milliseconds (`fetch.max.wait.ms`).
     pub max_wait_ms: u32,
     /// The least time between two fetches from a broker, in milliseconds, unless the first has left
-    /// records behind. Unlike `fetch.min.bytes`, this costs the broker nothing while records arrive.
+    /// records behind. Unlike `fetch.min.bytes`, this costs the broker nothing in between.
     pub fetch_interval_ms: u64,
     /// The maximum size of a response, in bytes (`fetch.max.bytes`); over a slow connection it is
     /// less.
