@@ -7,10 +7,13 @@ use crate::cli::common::input::read_answer;
 use crate::cli::common::output;
 use crate::cli::exit::{CliError, CliResult};
 use kafkarium_base::format::format_counted_noun;
+use kafkarium_command::Command;
 use kafkarium_lessons::next_lesson;
 use kafkarium_player::{LessonHost, LessonMismatch, LessonPlayer};
 use kafkarium_tui::plain::lesson;
-use kafkarium_view::lesson_model::{Lesson, ShownLessonPart};
+use kafkarium_view::lesson_model::{
+    Lesson, LessonSceneElement, LessonScriptAction, ShownLessonPart,
+};
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
 use std::time::Instant;
@@ -107,4 +110,40 @@ fn ask_question(passage: &ShownLessonPart, host: &dyn LessonHost) -> CliResult {
 pub(super) fn format_check_progress(passed: usize, failed: usize, total: usize) -> String {
     let lessons = format_counted_noun(total, "lesson");
     format!("{} of {lessons} checked, {passed} passed, {failed} failed", passed + failed)
+}
+
+/// Removes the expected tables of groups, transactions and pipelines. The seed decides their
+/// coordinators, producer ids and progress, and the first difference would end the check before the
+/// claims that follow.
+pub(crate) fn remove_seed_dependent_outputs(lesson: &mut Lesson) {
+    for part in lesson.scenes.iter_mut().flat_map(|scene| &mut scene.parts) {
+        if let LessonSceneElement::Commands(block) = part
+            && let Some(last) = block.lines.last()
+            && let LessonScriptAction::Command(command) = &last.action
+            && let Command::Group(_) | Command::Transaction(_) | Command::Pipelines { .. } =
+                **command
+        {
+            block.expected = None;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::learn::lesson_source::find_lesson;
+
+    #[test]
+    fn another_seed_still_has_to_print_the_same_records() {
+        let compared_commands = |lesson: &Lesson| -> Vec<String> {
+            let compared = lesson.command_blocks().filter(|block| block.expected.is_some());
+            let lines = compared.filter_map(|block| block.lines.last());
+            lines.filter_map(|line| line.text.split(' ').next()).map(str::to_owned).collect()
+        };
+        let mut lesson = find_lesson("at-most-at-least").expect("a built-in lesson");
+        assert_eq!(compared_commands(&lesson), ["consume", "consume", "group", "group"]);
+
+        remove_seed_dependent_outputs(&mut lesson);
+        assert_eq!(compared_commands(&lesson), ["consume", "consume"]);
+    }
 }

@@ -7,7 +7,7 @@
 
 use super::lesson_output::{
     check_lesson, format_check_progress, play_to_end, print_ignored_fields, print_lesson,
-    print_next_lesson,
+    print_next_lesson, remove_seed_dependent_outputs,
 };
 use super::lesson_source::{check_simulated, find_lesson};
 use super::play_attached::AttachedLessonCluster;
@@ -67,7 +67,7 @@ pub(crate) struct PlayLessonArgs {
     /// [default: a new one; with --check the lesson's, or 1]
     #[arg(long, value_name = "N", conflicts_with_all = ["update", "course"])]
     seed: Option<u64>,
-    /// With --check, test each named lesson, and each incident, with this many seeds in a row
+    /// With --check, test each lesson and incident with this many seeds in a row
     #[arg(long, value_name = "N", default_value_t = 1, requires = "check", value_parser = clap::value_parser!(u16).range(1..))]
     seeds: u16,
     /// Write the cluster's output into the file, after `----`
@@ -294,12 +294,16 @@ impl PlayLessonArgs {
                 || self.console.record.as_deref().is_some_and(is_unattended))
     }
 
+    fn varies_seed(&self) -> bool {
+        self.seed.is_some() || self.seeds > 1
+    }
+
     /// Refuses the options that would have no effect on these lessons.
     fn validate_options(&self, lessons: &[Lesson]) -> CliResult {
         let has_recorder = self.needs_recorder(lessons);
         let has_console = !has_recorder && !self.console.is_line_mode();
         let has_incident = lessons.iter().any(|lesson| lesson.incident.is_some());
-        let varies_seed = self.seed.is_some() || self.seeds > 1;
+        let varies_seed = self.varies_seed();
 
         let refusals = [
             (
@@ -459,7 +463,12 @@ impl PlayLessonArgs {
 
         let mut failures = Vec::new();
         for seed in (0..self.seeds).map(|offset| first.wrapping_add(offset.into())) {
-            let varied = Arc::new(Lesson { seed, ..lesson.clone() });
+            let mut varied = Lesson { seed, ..lesson.clone() };
+            if self.lessons.is_empty() && seed != lesson.seed {
+                remove_seed_dependent_outputs(&mut varied);
+            }
+
+            let varied = Arc::new(varied);
             let mut host = timeline_with_progress(&varied);
             let mismatch = play_to_end(&mut LessonPlayer::new(varied), &mut host, |_, _| Ok(()))?;
             failures.extend(mismatch.map(|mismatch| (seed.to_string(), mismatch)));
@@ -496,10 +505,7 @@ impl PlayLessonArgs {
         for lesson in lessons {
             let holds = match lesson.incident {
                 Some(_) => self.check_incident(&lesson)?,
-                // The built-in lessons show the outputs of their own seeds.
-                None if !self.lessons.is_empty() && (self.seed.is_some() || self.seeds > 1) => {
-                    self.check_with_seeds(&lesson)?
-                }
+                None if self.varies_seed() => self.check_with_seeds(&lesson)?,
                 None => check_lesson(lesson.clone(), &mut *self.start_cluster(&lesson)?.host)?,
             };
             if holds {
@@ -512,11 +518,6 @@ impl PlayLessonArgs {
 
         let host = if self.live { "on real sockets" } else { "in the simulator" };
         let took = started_at.elapsed().as_secs_f64();
-        if self.lessons.is_empty() && (self.seed.is_some() || self.seeds > 1) {
-            output::print_notice(
-                "kafkarium: only the incidents had other seeds; name a lesson to vary its seed",
-            );
-        }
         output::print_text(&format!(
             "lessons {host}: {passed} passed, {failed} failed, {took:.1} s"
         ))?;
