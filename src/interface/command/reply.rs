@@ -109,18 +109,23 @@ impl Reply {
 
     /// A successful reply with a text and the same content as JSON.
     pub fn success_with_data(text: impl Into<String>, data: Value) -> Reply {
-        Reply::Done {
-            text: text.into(),
-            data: data.into(),
-            warnings: Vec::new(),
-            compared_text: None,
-            is_notice: false,
-        }
+        Reply::done(text.into(), data.into())
     }
 
     /// A successful reply with the records that were read, and a text that has them too.
     pub fn success_with_records(text: String, records: Vec<DisplayRecord>) -> Reply {
-        let data = ReplyData::from_records(records);
+        Reply::done(text, ReplyData::from_records(records))
+    }
+
+    /// A successful reply whose JSON can be large. It is serialised at once, without a tree.
+    pub fn success_with_large_data(text: String, data: &impl serde::Serialize) -> Reply {
+        match ReplyData::from_serializable(data) {
+            Ok(data) => Reply::done(text, data),
+            Err(error) => Reply::failed(format!("the result has no JSON form: {error}")),
+        }
+    }
+
+    fn done(text: String, data: ReplyData) -> Reply {
         Reply::Done { text, data, warnings: Vec::new(), compared_text: None, is_notice: false }
     }
 

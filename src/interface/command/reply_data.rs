@@ -1,6 +1,6 @@
 //! The JSON of a reply.
 //!
-//! Invariant: its form changes neither its value nor its text. Records, and JSON that was received
+//! Invariant: its form does not change its value. Records, and JSON that was received or serialised
 //! as text, become a tree only when code looks into them. A tree takes about 1 kB for each record,
 //! and most callers only pass the JSON on or print the reply's text.
 
@@ -83,6 +83,11 @@ impl ReplyData {
     /// A list of the records that `consume` has read.
     pub fn from_records(records: Vec<DisplayRecord>) -> ReplyData {
         ReplyData::deferred(Source::Records(records))
+    }
+
+    /// The JSON of a value, with its fields in the order of their declaration.
+    pub(crate) fn from_serializable(value: &impl Serialize) -> serde_json::Result<ReplyData> {
+        Ok(ReplyData::deferred(Source::Text(serde_json::value::to_raw_value(value)?)))
     }
 
     fn deferred(source: Source) -> ReplyData {
@@ -179,5 +184,14 @@ mod tests {
 
         assert_eq!((&*sent, &*received), (&tree, &tree));
         assert_eq!(received.into_value(), tree);
+    }
+
+    #[test]
+    fn a_serialised_value_is_sent_without_a_tree() {
+        let data =
+            ReplyData::from_serializable(&HeaderJson { key: "a", value: "b" }).expect("JSON");
+        assert_eq!(serde_json::to_string(&data).expect("JSON"), r#"{"key":"a","value":"b"}"#);
+        assert!(!has_tree(&data));
+        assert_eq!(data["value"], "b");
     }
 }

@@ -20,7 +20,9 @@ use axum::middleware::{self, Next};
 use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
-use kafkarium_command::{Command, CommandReplyJson, Reply, ShowPipelineRecordsArgs, StatusOptions};
+use kafkarium_command::{
+    Command, CommandReplyJson, Reply, ReplyData, ShowPipelineRecordsArgs, StatusOptions,
+};
 use kafkarium_view::cluster_api::{
     BrokerReport, ClusterReportScope, GroupReport, PartitionReport, ReportItemSelection,
     TopicLedger, TopicReport,
@@ -53,15 +55,15 @@ async fn post_command(
 /// The `data` of the command `status`.
 #[utoipa::path(get, path = "/status", operation_id = "status",
     responses((status = 200, description = "The state", body = StatusReport)))]
-async fn get_status(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
+async fn get_status(State(service): SharedApiState) -> HandlerResult<Json<ReplyData>> {
     reply_to_json(
         service.call_api(|api| api.execute(Command::Status(StatusOptions::default()))).await?,
     )
 }
 
-fn reply_to_json(reply: Reply) -> HandlerResult<Json<Value>> {
+fn reply_to_json(reply: Reply) -> HandlerResult<Json<ReplyData>> {
     match reply {
-        Reply::Done { data, .. } => Ok(Json(data.into_value())),
+        Reply::Done { data, .. } => Ok(Json(data)),
         Reply::Failed { reason, .. } => Err(HttpError(StatusCode::SERVICE_UNAVAILABLE, reason)),
     }
 }
@@ -71,7 +73,7 @@ fn reply_to_json(reply: Reply) -> HandlerResult<Json<Value>> {
 /// The `data` of the command `pipelines`.
 #[utoipa::path(get, path = "/pipelines", operation_id = "pipelines",
     responses((status = 200, description = "The applications and topics", body = PipelineGraph)))]
-async fn get_pipelines(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
+async fn get_pipelines(State(service): SharedApiState) -> HandlerResult<Json<ReplyData>> {
     let command = Command::Pipelines { name: None, tapping: ShowPipelineRecordsArgs::default() };
     reply_to_json(service.call_api(|api| api.execute(command)).await?)
 }

@@ -145,7 +145,7 @@ fn overview_reply(pipelines: &PipelineGraph) -> Reply {
         &["APPLICATION", "", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE"],
         &rows,
     ));
-    Reply::success_with_data(lines.join("\n"), to_json(pipelines))
+    Reply::success_with_large_data(lines.join("\n"), pipelines)
 }
 
 /// The topics that an application reads, and then those that it writes, each with that verb.
