@@ -122,6 +122,7 @@ fn interactive_run(lesson: &Lesson) -> SimRun {
 fn needs_observer(lesson: &Lesson) -> bool {
     let is_observed = |command: &Command| match command {
         Command::Status(_)
+        | Command::Pipelines { .. }
         | Command::Broker(BrokerCommand::Metrics)
         | Command::Console(ConsoleCommand::Xray { .. }) => true,
         Command::Wait { predicate, .. } | Command::Expect { predicate } => {

@@ -612,6 +612,19 @@ mod tests {
     }
 
     #[test]
+    fn pipelines_shows_the_accounts_without_a_console_too() {
+        let (shown, mismatch, _) = play(
+            "```kafkarium\ntopic create orders --partitions 1\nproduce orders --value tea\n\
+             consume orders --group billing --max 1\npipelines billing\n```\n",
+        );
+        assert_eq!(mismatch, None);
+        assert_matches!(
+            shown.last(),
+            Some(ShownLessonPart::Command { output, .. }) if output.contains("lag by topic")
+        );
+    }
+
+    #[test]
     fn a_false_condition_ends_with_the_state_of_the_cluster() {
         for check in ["wait leader orders-0 = 3 --within 1s", "expect leader orders-0 = 3"] {
             let (_, mismatch, _) = play(&format!(
