@@ -44,8 +44,8 @@ const RECOVERY: [&str; 4] = [
     "wait under-replicated = 0 --within 60s",
 ];
 
-/// The count of `status` and `expect`. Unlike that of the metadata, it has the partitions whose ISR
-/// still lists a broker that is down.
+/// The count of `status` and `expect`, and of a hosted cluster's HTTP and metrics. Unlike that of
+/// the metadata, it has the partitions whose ISR still lists a broker that is down.
 const UNDER_REPLICATED_OR_DOWN: &str = "under-replicated or down";
 
 /// A situation: what brings it about, and what is so then.
@@ -319,6 +319,12 @@ impl ClusterUnderTest {
         reported
     }
 
+    /// Which count HTTP and the metrics have. For a remote client it is that of the metadata.
+    fn served_under_replicated(&self) -> String {
+        if self.name == "attached" { "under-replicated" } else { UNDER_REPLICATED_OR_DOWN }
+            .to_owned()
+    }
+
     fn by_http(&self) -> BTreeMap<String, String> {
         let url = self.http.url();
         let mut reported = BTreeMap::new();
@@ -329,7 +335,7 @@ impl ClusterUnderTest {
         };
         reported.insert("leaderless".to_owned(), count(&|one| one["leader"].is_null()));
         reported.insert(
-            "under-replicated".to_owned(),
+            self.served_under_replicated(),
             count(&|one| one["under_replicated"] == json!(true)),
         );
         for one in partitions.iter().filter(|one| !text(&one["topic"]).starts_with("__")) {
@@ -368,7 +374,7 @@ impl ClusterUnderTest {
         let mut reported = BTreeMap::new();
         let short = samples("kafka_topic_partition_under_replicated_partition");
         reported.insert(
-            "under-replicated".to_owned(),
+            self.served_under_replicated(),
             short.iter().filter(|(_, value)| value == "1").count().to_string(),
         );
         let offline = samples("kafka_controller_kafkacontroller_offlinepartitionscount");
