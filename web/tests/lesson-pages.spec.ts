@@ -5,8 +5,12 @@ import { button, open, runLine, scene, test } from "./page";
 
 /** The symbols that a text can name. */
 const MARKS = /[\u25a0-\u25ff★☆✕∈⊘‖]/gu;
-/** The marks that the scene draws as shapes, by the end of their path in `src/tui/scene/svg.rs`. */
-const FILLED_SHAPES = { "m-6-6h12v12h-12z": "■", "m0-6 6 6-6 6-6-6z": "◆" };
+/** The marks that the scene draws as shapes. `outline` is the end of their path in `src/tui/scene/svg.rs`. */
+const SHAPES = [
+  { mark: "■", outline: "m-6-6h12v12h-12z", isFilled: true },
+  { mark: "□", outline: "m-6-6h12v12h-12z", isFilled: false },
+  { mark: "◆", outline: "m0-6 6 6-6 6-6-6z", isFilled: true },
+];
 
 /** The paragraphs of the lesson, without their margins and badges. */
 function readParagraphs(page: Page) {
@@ -28,11 +32,12 @@ function readPicture(page: Page): Promise<string> {
   return page.evaluate((shapes) => {
     const picture = [...document.querySelectorAll("#shapes, .xterm-rows")].find((one) => one.checkVisibility());
     const paths = [...(picture?.querySelectorAll("path") ?? [])];
-    const filled = paths.filter((path) => path.getAttribute("fill") === path.getAttribute("stroke"));
-    const isDrawn = (outline: string) => filled.some((path) => path.getAttribute("d")?.endsWith(outline));
-    const drawn = Object.entries(shapes).flatMap(([outline, mark]) => (isDrawn(outline) ? [mark] : []));
-    return `${picture?.textContent}${drawn.join("")}`;
-  }, FILLED_SHAPES);
+    const hasFill = (path: SVGPathElement) => path.getAttribute("fill") === path.getAttribute("stroke");
+    const drawn = shapes.filter(({ outline, isFilled }) =>
+      paths.some((path) => path.getAttribute("d")?.endsWith(outline) && hasFill(path) === isFilled),
+    );
+    return `${picture?.textContent}${drawn.map(({ mark }) => mark).join("")}`;
+  }, SHAPES);
 }
 
 const lessonKey = (page: Page, key: string) => page.locator(`#lesson-keys [value="${key}"]`);
