@@ -13,7 +13,7 @@ use crate::ports::BoundPort;
 use crate::socket_server::SocketServer;
 use kafkarium_protocol::ids::ConnectionId;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener as StdListener};
+use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener as StdListener};
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
@@ -47,6 +47,15 @@ struct ListeningSocket {
     /// Never sends. Its drop disconnects the receiver that [`SocketServer::wait_ports_closed`]
     /// waits on.
     _open: Sender<()>,
+}
+
+impl Drop for ListeningSocket {
+    /// A process that another thread is starting has a copy of the socket until its `exec`. Closing
+    /// ours would leave that copy listening, and the broker could not start again. On Linux,
+    /// `shutdown` ends the listening of all copies; macOS refuses it.
+    fn drop(&mut self) {
+        drop(socket2::SockRef::from(&self.listener).shutdown(Shutdown::Both));
+    }
 }
 
 /// The address by which ACLs and quotas know a client of the port at `port`.
@@ -168,8 +177,14 @@ mod tests {
             FrameSplitter::default(),
             None,
         ));
-        for _ in 0..100 {
+
+        // A process that is being started has such a copy.
+        let mut copies = Vec::new();
+        for round in 0..100 {
             let port = bind(reserved.address).expect("nobody listens there");
+            if round % 10 == 0 {
+                copies.push(port.try_clone().expect("a copy of the socket"));
+            }
             start_accepting(port, reserved.address, &service, None).expect("it accepts");
             service.shut_down(CloseMode::Reset);
             service.wait_ports_closed();
