@@ -9,6 +9,8 @@ use console::AttachedConsole;
 use kafkarium_sim::assessment::{ConsoleAssessment, assess_seed};
 use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
+use std::sync::{Mutex, mpsc};
+use std::thread;
 
 /// Seeds on which the cluster's own console has made a false statement.
 const HOSTED_REGRESSION_SEEDS: [u64; 45] = [
@@ -90,7 +92,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 50] = [
     7_300_495, // The offset of a stuck group is deleted.
     7_400_134, // One bootstrap server is suspended, and only one other answers.
     7_400_213, // A lag that was a lower bound becomes old.
-    7_500_113, // The lag after the first commit of a share group becomes old.
+    7_500_113, // A share group stands between its lag and the next high watermark.
     7_500_195, // The partitions of a zombie stall before the console has new metadata.
     7_500_196, // A broker leads again, and is suspended before it has returned its log end.
     7_500_406, // A follower with a damaged log refuses to return its end.
@@ -129,10 +131,25 @@ fn sample(seeds: &[u64], count: usize) -> impl Iterator<Item = u64> {
     })
 }
 
-fn assert_all_pass(reports: impl Iterator<Item = SimRunReport>) {
+/// Assesses the seeds on all cores, since one takes half a minute.
+fn assert_all_pass(seeds: impl Iterator<Item = u64> + Send, assess: fn(u64) -> SimRunReport) {
+    let seeds = Mutex::new(seeds);
+    let next_seed = || seeds.lock().expect("no thread panics with the lock").next();
+    let (sender, reports) = mpsc::channel();
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, Into::into) {
+            let sender = sender.clone();
+            scope.spawn(move || {
+                while let Some(seed) = next_seed() {
+                    sender.send(assess(seed)).expect("the receiver outlives the threads");
+                }
+            });
+        }
+    });
+
     let mut previews = 0;
     let mut failures = Vec::new();
-    for report in reports {
+    for report in reports.try_iter() {
         previews += report.counts.get("preview").copied().unwrap_or(0);
         failures.extend(
             report.failure.map(|failure| format!("seed {}: {}", report.seed, failure.violation)),
@@ -147,7 +164,7 @@ fn assert_all_pass(reports: impl Iterator<Item = SimRunReport>) {
 #[ignore = "slow"]
 fn seeds_that_had_false_statements_pass() {
     let assess = |seed| assess_seed(SimOptions::for_seed(seed), scene_log_cells);
-    assert_all_pass(sample(&HOSTED_REGRESSION_SEEDS, 2).map(assess));
+    assert_all_pass(sample(&HOSTED_REGRESSION_SEEDS, 2), assess);
 }
 
 /// `ATTACHED_SEEDS` sets the number of further seeds, and `ATTACHED_SEED` the first of them.
@@ -158,5 +175,5 @@ fn an_attached_console_is_true_under_random_faults() {
         |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
     let first = number("ATTACHED_SEED", 1);
     let further = first..first + number("ATTACHED_SEEDS", 0);
-    assert_all_pass(sample(&ATTACHED_REGRESSION_SEEDS, 1).chain(further).map(assess_attached));
+    assert_all_pass(sample(&ATTACHED_REGRESSION_SEEDS, 1).chain(further), assess_attached);
 }

@@ -2,8 +2,8 @@
 //! assignments and progress.
 //!
 //! Invariants: the observer gets the offset that a share group has reached as a committed offset,
-//! so its lag is the coordinator's. A topic without any such offset stays in the list, which makes
-//! the lag a lower bound.
+//! so its lag is the coordinator's, plus the records that have arrived since. A topic without any
+//! such offset stays in the list, which makes the lag a lower bound.
 //!
 //! Not here: the states of single records and the names of tasks, which the screens show only for
 //! a hosted cluster.
@@ -22,48 +22,50 @@ use kafkarium_protocol::messages::StreamsGroupDescribeResponse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// An older high watermark says too little about the time of a response, in milliseconds.
+const END_AGE_MAX_MS: u64 = 5_000;
+
 /// The progress of a share group in a partition. Its lag and the high watermark come from two
-/// responses, so the offset that it has reached is estimated from the high watermarks before and
-/// after the lag.
+/// responses. The lag counts from the high watermark before it, because the records that a later
+/// one includes would pass for progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PolledShareProgress {
     position: SharePosition,
-    reached_offset: i64,
-    /// Nothing shows that the group has advanced since the previous response. Then its estimate
-    /// moves only as far as it has to, or new records would pass for progress.
-    is_standing: bool,
+    /// The last high watermark before the response, or 0.
+    earlier_end: i64,
+    /// That high watermark was at most [`END_AGE_MAX_MS`] old.
+    is_end_recent: bool,
+    /// The highest offset that the group is known to have reached, also by earlier responses.
+    least_offset: i64,
     /// No high watermark has arrived since the response.
     awaits_end: bool,
 }
 
 impl PolledShareProgress {
-    /// From a response. `end` is the last known high watermark.
     fn new(
         position: SharePosition,
-        end: Option<i64>,
+        earlier_end: i64,
+        is_end_recent: bool,
         before: Option<&PolledShareProgress>,
     ) -> PolledShareProgress {
-        let standing = before.filter(|before| {
-            before.position.start_offset == position.start_offset
-                && before.position.reported_lag > Some(0)
-                && before.position.reported_lag <= position.reported_lag
-        });
-
-        let at_least = position.reached_offset(end.unwrap_or(0));
-        PolledShareProgress {
-            position,
-            reached_offset: standing.map_or(at_least, |before| before.reached_offset.max(at_least)),
-            is_standing: standing.is_some(),
-            awaits_end: true,
-        }
+        let before = before.filter(|before| before.position.start_offset <= position.start_offset);
+        let known = before.map_or(0, |before| before.least_offset);
+        let least_offset = position.reached_offset(earlier_end).max(known);
+        PolledShareProgress { position, earlier_end, is_end_recent, least_offset, awaits_end: true }
     }
 
-    /// Applies the first high watermark after the response.
-    fn apply_end(&mut self, end: i64) {
-        let at_most = self.position.reached_offset(end);
-        self.reached_offset =
-            if self.is_standing { self.reached_offset.min(at_most) } else { at_most };
+    /// Applies the first high watermark after the response, and returns the offset to show.
+    fn apply_end(&mut self, end: i64) -> i64 {
         self.awaits_end = false;
+
+        // The group was reset, or the log was truncated.
+        let at_most = self.position.reached_offset(end);
+        if at_most < self.least_offset {
+            self.least_offset = self.position.reached_offset(self.earlier_end.min(end));
+        }
+
+        // When a group comes into view, the ends are requested right after its offsets.
+        if self.is_end_recent { self.least_offset } else { at_most }
     }
 }
 
@@ -216,9 +218,11 @@ impl PolledClusterState {
                 let Some(position) = reported.position() else { continue };
 
                 let id = self.partition_id(&at.topic, at.partition);
-                let end = id.and_then(|id| Some(self.high_watermarks.get(&id)?.high_watermark));
-                let new = PolledShareProgress::new(position, end, before.get(&at));
-                let offset = new_committed_offset(new.reached_offset, NO_LEADER_EPOCH);
+                let mark = id.and_then(|id| self.high_watermarks.get(&id));
+                let end = mark.map_or(0, |mark| mark.high_watermark);
+                let is_recent = mark.is_some_and(|mark| now_ms <= mark.polled_ms + END_AGE_MAX_MS);
+                let new = PolledShareProgress::new(position, end, is_recent, before.get(&at));
+                let offset = new_committed_offset(new.least_offset, NO_LEADER_EPOCH);
                 of_topic.insert(at.partition, offset);
                 progress.insert(at, new);
             }
@@ -245,11 +249,11 @@ impl PolledClusterState {
                 let waiting = group.share_progress.iter_mut().filter(|(_, one)| one.awaits_end);
                 for (at, progress) in waiting {
                     let Some(end) = new_end(at) else { continue };
-                    progress.apply_end(end);
+                    let reached_offset = progress.apply_end(end);
 
                     let offsets = group.snapshot.offsets.get_mut(at.topic.as_str());
                     if let Some(committed) = offsets.and_then(|all| all.get_mut(&at.partition)) {
-                        committed.offset = progress.reached_offset;
+                        committed.offset = reached_offset;
                         self.updated_brokers.insert(*broker);
                     }
                 }
@@ -262,25 +266,30 @@ impl PolledClusterState {
 mod tests {
     use super::*;
 
-    /// The offset that a group has reached after each poll: the high watermark before it, the start
-    /// offset, the lag, and the high watermark after it.
+    /// The offset that a group has reached after each poll: the high watermark before it or 0, the
+    /// start offset, the lag, and the high watermark after it.
     fn reached_offsets(polls: &[[i64; 4]]) -> Vec<i64> {
         let mut before = None;
         let mut reached = Vec::new();
         for &[end_before, start_offset, lag, end_after] in polls {
             let position = SharePosition { start_offset, reported_lag: Some(lag) };
             let mut progress =
-                PolledShareProgress::new(position, Some(end_before), before.as_ref());
-            progress.apply_end(end_after);
-            reached.push(progress.reached_offset);
+                PolledShareProgress::new(position, end_before, end_before > 0, before.as_ref());
+            reached.push(progress.apply_end(end_after));
             before = Some(progress);
         }
         reached
     }
 
     #[test]
-    fn a_group_that_keeps_up_follows_the_end_although_its_start_is_old() {
-        assert_eq!(reached_offsets(&[[300, 10, 0, 300], [300, 10, 0, 340]]), [300, 340]);
+    fn a_finished_group_is_at_the_end_although_its_start_is_old() {
+        assert_eq!(reached_offsets(&[[0, 10, 0, 300], [300, 10, 0, 300]]), [300, 300]);
+    }
+
+    #[test]
+    fn records_that_arrive_after_the_response_are_not_finished() {
+        assert_eq!(reached_offsets(&[[300, 10, 0, 340], [340, 10, 0, 340]]), [300, 340]);
+        assert_eq!(reached_offsets(&[[545, 484, 25, 645], [763, 484, 243, 860]]), [520, 520]);
     }
 
     #[test]
@@ -292,6 +301,6 @@ mod tests {
     #[test]
     fn a_reset_to_the_old_start_moves_the_group_back() {
         assert_eq!(reached_offsets(&[[300, 0, 0, 300], [300, 0, 300, 300]]), [300, 0]);
-        assert_eq!(reached_offsets(&[[300, 0, 50, 300], [300, 0, 300, 300]]), [250, 0]);
+        assert_eq!(reached_offsets(&[[300, 0, 50, 300], [300, 0, 300, 340]]), [250, 0]);
     }
 }
