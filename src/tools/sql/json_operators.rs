@@ -8,8 +8,8 @@
 use super::json_index::{JsonIndexCache, JsonPathStep};
 use parking_lot::Mutex;
 use rusqlite::functions::FunctionFlags;
-use rusqlite::types::{Value, ValueRef};
-use rusqlite::{Connection, Result};
+use rusqlite::types::{Assign, ToSql, Value, ValueRef};
+use rusqlite::{Connection, Result, Row};
 use std::borrow::Cow;
 use std::ffi::c_uint;
 use std::sync::Arc;
@@ -32,6 +32,25 @@ enum JsonOperator {
     Sql,
 }
 
+/// The result of an operator.
+#[derive(Debug, PartialEq)]
+enum JsonMember {
+    Value(Value),
+    /// Text from SQLite, which is not UTF-8 if a string has half of a surrogate pair.
+    Text(Vec<u8>),
+}
+
+const NULL: JsonMember = JsonMember::Value(Value::Null);
+
+impl ToSql for JsonMember {
+    fn to_sql(&self, to: Assign<'_>) -> Result<()> {
+        match self {
+            JsonMember::Value(value) => value.to_sql(to),
+            JsonMember::Text(text) => ValueRef::Text(text).to_sql(to),
+        }
+    }
+}
+
 /// Registers both operators with a connection.
 pub(super) fn register(db: &Connection, cache: &Arc<Mutex<JsonIndexCache>>) -> Result<()> {
     let flags = FunctionFlags::SQLITE_UTF8
@@ -50,8 +69,7 @@ pub(super) fn register(db: &Connection, cache: &Arc<Mutex<JsonIndexCache>>) -> R
                     None => operator.evaluate_with_sqlite(&builtin_db, json, path),
                 }?;
 
-            let subtype =
-                (operator == JsonOperator::Json && value != Value::Null).then_some(JSON_SUBTYPE);
+            let subtype = (operator == JsonOperator::Json && value != NULL).then_some(JSON_SUBTYPE);
             Ok((value, subtype))
         })?;
     }
@@ -66,9 +84,9 @@ impl JsonOperator {
         builtin_db: &Connection,
         json: ValueRef<'_>,
         path: ValueRef<'_>,
-    ) -> Option<Result<Value>> {
+    ) -> Option<Result<JsonMember>> {
         let mut json = match json {
-            ValueRef::Null => return Some(Ok(Value::Null)),
+            ValueRef::Null => return Some(Ok(NULL)),
             ValueRef::Text(json) => Cow::Borrowed(std::str::from_utf8(json).ok()?),
             _ => return None,
         };
@@ -79,10 +97,10 @@ impl JsonOperator {
         };
 
         loop {
-            let Some(member) = cache.get(&json)?.member(step) else { return Some(Ok(Value::Null)) };
+            let Some(member) = cache.get(&json)?.member(step) else { return Some(Ok(NULL)) };
             if rest.is_empty() {
                 return Some(match self.convert(member) {
-                    Some(value) => Ok(value),
+                    Some(value) => Ok(JsonMember::Value(value)),
                     None => self.evaluate_with_sqlite(builtin_db, member.into(), "$".into()),
                 });
             }
@@ -119,22 +137,26 @@ impl JsonOperator {
         builtin_db: &Connection,
         json: ValueRef<'_>,
         path: ValueRef<'_>,
-    ) -> Result<Value> {
-        let select = |sql| {
-            builtin_db.prepare_cached(sql)?.query_row([json, path], |row| row.get::<_, Value>(0))
+    ) -> Result<JsonMember> {
+        let read = |row: &Row<'_>| match row.get_ref(0)? {
+            ValueRef::Text(text) => Ok(JsonMember::Text(text.to_vec())),
+            _ => row.get(0).map(JsonMember::Value),
         };
+        let select = |sql| builtin_db.prepare_cached(sql)?.query_row([json, path], read);
         let as_json = "select ?1 -> ?2";
         let as_sql = "select ?1 ->> ?2";
-        let is_integer = |digits: &str| {
-            digits.trim_start_matches('-').bytes().all(|digit| digit.is_ascii_digit())
+        let is_integer = |digits: &[u8]| {
+            digits.strip_prefix(b"-").unwrap_or(digits).iter().all(u8::is_ascii_digit)
         };
 
         match select(if self == JsonOperator::Json { as_json } else { as_sql }) {
-            Ok(Value::Real(number)) if number.abs() >= INTEGER_LIMIT => match select(as_json)? {
-                Value::Text(digits) if is_integer(&digits) => Ok(Value::Text(digits)),
-                _ => Ok(Value::Real(number)),
-            },
-            Err(error) if error.to_string().contains("malformed JSON") => Ok(Value::Null),
+            Ok(JsonMember::Value(Value::Real(number))) if number.abs() >= INTEGER_LIMIT => {
+                match select(as_json)? {
+                    JsonMember::Text(digits) if is_integer(&digits) => Ok(JsonMember::Text(digits)),
+                    _ => Ok(JsonMember::Value(Value::Real(number))),
+                }
+            }
+            Err(error) if error.to_string().contains("malformed JSON") => Ok(NULL),
             result => result,
         }
     }
@@ -210,9 +232,8 @@ mod tests {
             {
                 let run = |db: &Connection| {
                     let mut statement = db.prepare_cached(sql).expect("a statement");
-                    let cells = |row: &rusqlite::Row<'_>| {
-                        Ok(format!("{:?}", [row.get_ref(0)?, row.get_ref(1)?]))
-                    };
+                    let cells =
+                        |row: &Row<'_>| Ok(format!("{:?}", [row.get_ref(0)?, row.get_ref(1)?]));
                     statement
                         .query_row(params![json, path], cells)
                         .map_err(|error| error.to_string())
@@ -324,6 +345,12 @@ mod tests {
     }
 
     #[test]
+    fn half_of_a_surrogate_pair_does_not_end_a_query() {
+        let cut_emoji = r#"{"a": "so \ud83d"}"#;
+        Connections::open().assert_same(cut_emoji, &Value::Text("a".to_owned()));
+    }
+
+    #[test]
     fn decimal_fractions_are_rounded_as_in_sqlite() {
         let connections = Connections::open();
         let config = Config { failure_persistence: None, ..Config::with_cases(5_000) };
@@ -363,8 +390,9 @@ mod tests {
         let mut read = |path: &str| {
             JsonOperator::Sql.evaluate_with_index(&mut cache, &db, json.into(), path.into())
         };
-        assert_eq!(read("city"), Some(Ok(Value::Text("Bern".to_owned()))));
-        assert_eq!(read("$.items[0].price"), Some(Ok(Value::Real(2.5))));
-        assert_eq!(read("missing"), Some(Ok(Value::Null)));
+        let found = |value| Some(Ok(JsonMember::Value(value)));
+        assert_eq!(read("city"), found(Value::Text("Bern".to_owned())));
+        assert_eq!(read("$.items[0].price"), found(Value::Real(2.5)));
+        assert_eq!(read("missing"), found(Value::Null));
     }
 }
