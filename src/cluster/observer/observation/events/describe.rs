@@ -16,8 +16,8 @@ use kafkarium_command::access::AclResource;
 use kafkarium_command::values::join_ids_or_none;
 use kafkarium_engine::log::CleanerStats;
 use kafkarium_engine::observe::{
-    BrokerEvent, CausalEventId, EventKind, FailoverDifference, GroupCoordinatorEvent,
-    PartitionElectionReason, QuorumRole, TruncationReason,
+    BrokerEvent, CausalEventId, EventKind, FailoverDifference, FencingReason,
+    GroupCoordinatorEvent, PartitionElectionReason, QuorumRole, TruncationReason,
 };
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
@@ -476,6 +476,14 @@ impl Observer {
     /// because the broker is silent, and only the host knows why it is.
     fn infer_cause(&self, kind: &EventKind) -> Option<CausalEventId> {
         match kind {
+            // The start of a new process only tells the controller that the old one has ended.
+            EventKind::BrokerFenced { broker, reason: FencingReason::Restarted }
+                if let Some(outage) = &self.brokers.get(*broker)?.outage
+                    && outage.back_at_ms.is_none()
+                    && outage.start_event.is_some() =>
+            {
+                outage.start_event
+            }
             EventKind::BrokerFenced { broker, .. } => {
                 let known = self.brokers.get(*broker)?;
                 match liveness_of(self.brokers.liveness(), *broker) {

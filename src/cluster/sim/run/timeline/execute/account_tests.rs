@@ -97,8 +97,10 @@ fn check_story(seed: u64) -> u64 {
 #[test]
 #[ignore = "slow"]
 fn the_brokers_count_what_each_load_counts_and_bound_its_latency() {
-    let seeds = if std::env::var_os("FULL_SWEEPS").is_some() { 1..=60 } else { 1..=6 };
-    assert!(seeds.map(check_story).sum::<u64>() > 0, "a story has a loss");
+    // In 16, the broker starts again before its session has expired.
+    let is_full = std::env::var_os("FULL_SWEEPS").is_some();
+    let seeds = if is_full { Vec::from_iter(1..=60) } else { vec![1, 2, 3, 4, 5, 16] };
+    assert!(seeds.into_iter().map(check_story).sum::<u64>() > 0, "a story has a loss");
 }
 
 #[test]
