@@ -476,7 +476,7 @@ impl Observer {
     /// because the broker is silent, and only the host knows why it is.
     fn infer_cause(&self, kind: &EventKind) -> Option<CausalEventId> {
         match kind {
-            // The start of a new process only tells the controller that the old one has ended.
+            // The cause is the end of the old process. The registration of the new one reveals it.
             EventKind::BrokerFenced { broker, reason: FencingReason::Restarted }
                 if let Some(outage) = &self.brokers.get(*broker)?.outage
                     && outage.back_at_ms.is_none()
